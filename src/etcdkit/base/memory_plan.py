@@ -1,8 +1,8 @@
 """The memory plan: every size that follows from a member's memory budget, with its reason. It does no I/O.
 
-    limit of the cgroup  --memory_limit.py-->  budget  -->  pools, overdrafts, Raft log, write buffers, child processes
+    limit of the cgroup  --memory_limit.py-->  budget  -->  pools, Raft log, write buffers  -->  the rest: the reserve
 
-Each size bounds one part. Their peaks rarely coincide, and their sum exceeds the limit: see docs/internals/design.md.
+`parts` adds up to at most the limit. What has no part of its own takes its memory from the reserve while it needs it.
 """
 
 from __future__ import annotations
@@ -14,14 +14,19 @@ from typing import Final
 FIXED_BYTES: Final = 80 << 20
 # More writes in flight add only latency. These are at most 4,096 entries.
 PROPOSAL_BYTES_MAX: Final = 8 << 20
-# Kubernetes' API server has up to 200 writes in flight, and each one that meets a conflict returns up to 1.5 MiB.
-CONFLICT_BYTES: Final = 320 << 20
+# Without a limit, the machine may be small. And with a large one, the page cache makes better use of the rest.
+RESERVE_BYTES_MAX: Final = 512 << 20
+# A login stays in memory until its turn, also if its client has left. About 8,000 fit: several minutes of work.
+WAITING_LOGIN_BYTES: Final = 32 << 20
+VALUE_CACHE_BYTES: Final = 16 << 20
 # The default number of catch-up entries fits if they have 13 kB on average.
 CATCHUP_BYTES_MAX: Final = 64 << 20
 # One step of the log's compaction.
 CATCHUP_BYTES_MIN: Final = 2 << 20
 # If a commit is in flight and the live buffer has this size, apply must pause.
 WRITE_BUFFER_BYTES_MAX: Final = 64 << 20
+# Room for a few of the largest writes.
+WRITE_BUFFER_BYTES_MIN: Final = 4 << 20
 # Each snapshot has a child process.
 CHILD_BYTES: Final = 32 << 20
 # One paused backup must not stop all others.
@@ -35,6 +40,7 @@ class MemoryPlan:
 
     budget_bytes: int
     catchup_factor: float = 1.0  # --snapshot-catchup-entries, as a multiple of its default
+    limit_bytes: int | None = None
 
     # -- inside the budget
 
@@ -45,9 +51,10 @@ class MemoryPlan:
         return {
             "calls": 2 * part,
             "uploads": 3 * part,
+            "anonymous": part,
             "proposals": min(part, PROPOSAL_BYTES_MAX),
             "responses": 2 * part,
-            "lists": 6 * part,
+            "lists": 5 * part,
             "streams": 2 * part,
         }
 
@@ -58,11 +65,38 @@ class MemoryPlan:
 
     # -- beyond the budget
 
-    def overdraft_bytes(self, pool: str) -> int:
-        """Return by how much data that cannot wait may exceed a pool."""
-        if pool == "responses":  # the conflicts must pass from a budget of 128 MiB on
-            return max(self.budget_bytes, min(5 * self.budget_bytes // 2, CONFLICT_BYTES))
-        return self.budget_bytes
+    @property
+    def parts(self) -> dict[str, int]:
+        """All that can be in memory at once, without the key index."""
+        return {**self._own_parts, "the reserve": self.reserve_bytes}
+
+    @property
+    def _own_parts(self) -> dict[str, int]:
+        return {
+            "the interpreter and one child process": FIXED_BYTES,
+            "waiting logins and the value cache": WAITING_LOGIN_BYTES + VALUE_CACHE_BYTES,
+            "applied Raft entries": self.catchup_log_bytes,
+            "write buffers and changed pages": 3 * self.write_buffer_bytes,
+            "the budget": self.budget_bytes,
+        }
+
+    @property
+    def reserve_bytes(self) -> int:
+        """What the other parts leave of the limit. A member needs some, even if its limit is too small for that.
+
+        Kubernetes' API server has up to 200 writes in flight, and each conflict returns up to 1.5 MiB. With a limit of
+        512 MiB, they must fit into the budget and the reserve.
+        """
+        size = 3 * self.budget_bytes // 2
+        if self.limit_bytes is not None:
+            size = min(size, self.limit_bytes - sum(self._own_parts.values()))
+        return min(max(size, self.budget_bytes // 2), max(RESERVE_BYTES_MAX, self.budget_bytes // 4))
+
+    def find_shortfall(self, index_bytes: int) -> int:
+        """Return how much of the key index does not fit between the sum of the parts and the limit."""
+        if self.limit_bytes is None:
+            return 0
+        return max(index_bytes - max(self.limit_bytes - sum(self.parts.values()), 0), 0)
 
     @property
     def catchup_log_bytes(self) -> int:
@@ -83,7 +117,7 @@ class MemoryPlan:
     @property
     def write_buffer_bytes(self) -> int:
         """Three times this size can be in memory: the live buffer, the frozen one, and LMDB's changed pages."""
-        return min(self.budget_bytes // 4, WRITE_BUFFER_BYTES_MAX)
+        return min(max(self.budget_bytes // 8, WRITE_BUFFER_BYTES_MIN), WRITE_BUFFER_BYTES_MAX)
 
     @property
     def client_snapshots(self) -> int:

@@ -124,6 +124,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     dispatcher.on_large_answer = traffic.count_large_answer
     observed = ObservedPermission(traffic, permission)
     budget = server.budget
+    budget.lacks_token = authenticator.lacks_token
     watch = WatchApi(
         server.watches,
         budget,

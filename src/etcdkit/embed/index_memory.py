@@ -1,6 +1,6 @@
 """Reports the memory of the key index, and warns if it leaves too little of the member's memory limit.
 
-The index holds committed writes, so it cannot wait for the memory budget.
+The index holds committed writes, so it cannot wait for the memory budget. The reserve lends that much less instead.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from typing import Final
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.server import Server
+from etcdkit.server.settings import CATCHUP_ENTRIES_DEFAULT
 from etcdkit.state.mvcc.index import SHARDS, Shard
 
 # The object headers of a key and of its history, the allocator's rounding, and a place in the sorted list.
@@ -60,9 +61,13 @@ async def measure_index(server: Server, limit_bytes: int | None) -> None:
     """Run until cancelled."""
     headroom = Headroom(server.log, limit_bytes=limit_bytes, budget_bytes=server.settings.budget_bytes)
     server.metrics.memory_limit_bytes = limit_bytes or 0
+    reserve, catchup_factor = server.budget.reserve, server.settings.snapshot_catchup_entries / CATCHUP_ENTRIES_DEFAULT
+    plan = MemoryPlan(server.settings.budget_bytes, catchup_factor, limit_bytes)
+    reserve.limit_bytes = plan.reserve_bytes
     sizes = [0] * SHARDS
     for number in itertools.cycle(range(SHARDS)):
         sizes[number] = estimate_bytes(server.store.index_shards[number])
         server.metrics.key_index_bytes = sum(sizes)
+        reserve.index_bytes = plan.find_shortfall(sum(sizes))
         headroom.update(sum(sizes))
         await asyncio.sleep(SHARD_PAUSE_SECONDS)

@@ -115,6 +115,7 @@ class Server:
         self.metrics = MetricsSource()
         self._core_wait = CoreWait(environment.loop.time, environment.waited_for_core)
         self.pauses = Pauses(self.metrics.pause_duration_seconds, self.log, environment.loop.time, self._core_wait)
+        self.budget = Budget(settings.budget_bytes, environment.loop.call_soon)
         self.passwords = PasswordHasher(settings.bcrypt_cost, self.log)
         self._listener = ApiListener()
         self._conf_state = recovered.snapshot.conf_state
@@ -222,7 +223,7 @@ class Server:
             on_removed=lambda: self.end(MemberRemoved()),
             log=self.log,
         )
-        self.schedule = TaskSchedule(self.backend, self.settings.budget_bytes)
+        self.schedule = TaskSchedule(self.backend, self.settings.budget_bytes, self.budget.reserve)
         self.snapshots = Snapshots(
             environment,
             self.settings,
@@ -243,7 +244,6 @@ class Server:
         environment, settings = self.environment, self.settings
         self.quota = Quota(self.backend, settings.quota_backend_bytes)
         times = RequestTimes(self.metrics.request_duration_seconds, environment.stopwatch)
-        self.budget = Budget(settings.budget_bytes, environment.loop.call_soon)
         self._responses = Responses(
             environment.loop, self.budget, times if settings.behavior.has_request_metrics else None
         )

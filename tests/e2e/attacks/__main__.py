@@ -24,6 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.certificates import Authority
@@ -33,9 +34,10 @@ from tests.ours import ours_binary
 from tests.reference import REPOSITORY, free_port
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
-MEMORY_BYTES_MAX: Final = 64 << 20
-# A budget can be overdrawn by its own size.
-BUDGET_BYTES: Final = MEMORY_BYTES_MAX // 2
+# The default of a member with 128 MiB, so that a short attack reaches all limits.
+BUDGET_BYTES: Final = 32 << 20
+_PLAN: Final = MemoryPlan(BUDGET_BYTES)
+MEMORY_BYTES_MAX: Final = BUDGET_BYTES + _PLAN.reserve_bytes + _PLAN.catchup_log_bytes + 3 * _PLAN.write_buffer_bytes
 P99_RATIO_MAX: Final = 10.0
 # How long the honest client is watched before each attack, as a part of the attack's own time.
 CALM_PART: Final = 1 / 6

@@ -147,8 +147,9 @@ def test_writes_that_conflict_on_one_key_share_its_value(member):
 
 def test_an_http_upload_that_hangs_is_ended_for_one_that_waits(member):
     ended = read_metric(member, STALLED)
-    with hang(member, post(b"/v3/kv/put", b"{", 2 * MIB)):
-        wait_until(lambda: read_metric(member, 'used_bytes{kind="uploads"}'), "the grant")
+    begun = post(b"/v3/kv/put", b"{", 5 * MIB // 2)
+    with hang(member, begun), hang(member, begun):
+        wait_until(lambda: read_metric(member, 'used_bytes{kind="uploads"}') == 15 * MIB, "the grants")
 
         ask(member, "PUT", "/v2/keys/waits", "value=" + "x" * MIB)
 
@@ -169,12 +170,14 @@ def test_a_paused_backup_outlasts_stalled_watches_and_reads(member):
     with connect(member) as backup, ExitStack() as stack:
         backup.request("POST", "/v3/maintenance/snapshot", "{}")
         response = backup.getresponse()
-        for _ in range(5):
+        stack.enter_context(hang(member, LISTS["grpc"]))
+        wait_until(lambda: read_metric(member, 'used_bytes{kind="lists"}') > 19 * MIB, "a list in the reserve")
+        for _ in range(10):
             stack.enter_context(hang(member, watch))
         wait_until(lambda: read_metric(member, 'used_bytes{kind="streams"}') > MIB, "full streams")
         stack.enter_context(hang(member, watch))
         wait_until(lambda: read_metric(member, STALLED) > ended, "the end of a stalled watch")
-        for number in range(5):
+        for number in range(9):
             get = pb.RangeRequest(key=b"k%d" % number).SerializeToString()
             stack.enter_context(hang(member, GRPC_START + wire.data(1, wire.message(get))))
         waiting = 'waiting_calls{kind="responses"}'

@@ -30,7 +30,10 @@ async def delayed(owner, name, then=None):
 
 @asynccontextmanager
 async def full(*pools):
-    claims = [Account(pool, "").take(pool.limit_bytes // 2) for pool in pools for _ in range(3)]
+    claims = []
+    for pool in pools:
+        while pool.open_bytes + pool.excess_bytes > -pool.limit_bytes // 2:
+            claims.append(Account(pool, "").take(pool.limit_bytes // 4))
     yield
     for claim in claims:
         claim.release()

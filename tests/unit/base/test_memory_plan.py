@@ -6,8 +6,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.memory_limit import default_budget_bytes
-from etcdkit.base.memory_plan import CHILD_BYTES, FIXED_BYTES, MemoryPlan
-from etcdkit.server.requests.password_queue import WAITING_BYTES_MAX
+from etcdkit.base.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
 from etcdkit.storage.backend.cache import VERSION_BYTES_MAX
 
 MIB = 1 << 20
@@ -26,23 +25,28 @@ def test_the_catchup_flag_only_raises_the_limits_of_the_log(factor, expected_mib
     assert [size / MIB for size in sizes] == expected_mib
 
 
-def add_up(plan):
-    peaks = {
-        "the interpreter and one child process": FIXED_BYTES,
-        "six pools": sum(plan.pool_bytes.values()),
-        "overdrafts of `calls`, `responses` and `lists`": sum(
-            map(plan.overdraft_bytes, ["calls", "responses", "lists"])
-        ),
-        "the Raft log during a snapshot transfer": plan.transfer_log_bytes,
-        "write buffers and changed pages": 3 * plan.write_buffer_bytes,
-        "snapshots for clients": plan.client_snapshots * CHILD_BYTES,
-        "waiting logins and the value cache": WAITING_BYTES_MAX + 2 * VERSION_BYTES_MAX,
-    }
-    return {**peaks, "sum": sum(peaks.values()), "expected peak": plan.expected_peak_bytes}
+def add_up(limit_mib, budget_bytes=0):
+    parts = MemoryPlan(budget_bytes or default_budget_bytes(limit_mib * MIB), limit_bytes=limit_mib * MIB).parts
+    return {**parts, "sum": sum(parts.values())}
+
+
+def test_all_parts_together_fit_into_the_limit():
+    assert VALUE_CACHE_BYTES == 2 * VERSION_BYTES_MAX
+    for limit_mib in [*range(256, 4096, 7), 1 << 13, 1 << 16, 1 << 20]:
+        assert add_up(limit_mib)["sum"] <= limit_mib * MIB
+
+
+def test_a_larger_budget_takes_its_memory_from_the_reserve():
+    assert add_up(1024, 400 * MIB)["sum"] == 1024 * MIB
+
+
+@pytest.mark.parametrize(("limit_bytes", "expected_mib"), [(512 * MIB, 50), (542 * MIB, 20), (1 << 30, 0), (None, 0)])
+def test_the_key_index_takes_from_the_reserve_what_does_not_fit_beside_it(limit_bytes, expected_mib):
+    assert MemoryPlan(128 * MIB, limit_bytes=limit_bytes).find_shortfall(50 * MIB) == expected_mib * MIB
 
 
 def test_the_manual_has_the_sum_of_all_parts():
-    columns = [add_up(MemoryPlan(default_budget_bytes(limit_mib * MIB))) for limit_mib in (128, 512, 4096)]
+    columns = [add_up(limit_mib) for limit_mib in (256, 512, 1024, 4096)]
     rows = [" | ".join([name, *(f"{column[name] // MIB:,}" for column in columns)]) for name in columns[0]]
     table = "".join(f"| {row} |\n" for row in rows)
 
@@ -51,8 +55,8 @@ def test_the_manual_has_the_sum_of_all_parts():
 
 def test_the_manual_has_the_shares_of_the_plan():
     manual = "".join(page.read_text() for page in DOCS.rglob("*.md"))
-    small, large = MemoryPlan(16 * MIB), MemoryPlan(8192 * MIB)
-    rows = [f"| `{pool}` | {size // MIB}/16" for pool, size in small.pool_bytes.items()]
+    small, large = MemoryPlan(32 * MIB), MemoryPlan(8192 * MIB)
+    rows = [f"| `{pool}` | {size // (2 * MIB)}/16" for pool, size in small.pool_bytes.items()]
     for text, name in [
         ("applied Raft entries", "catchup_log_bytes"),
         ("follower lags", "follower_log_bytes"),

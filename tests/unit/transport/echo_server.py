@@ -85,7 +85,9 @@ async def http_app(scope: Any, receive: Any, send: Any) -> None:
 
 async def serve(port: int) -> None:
     loop = asyncio.get_running_loop()
-    server = GrpcServer(methods(), loop=loop, budget=Budget(36 << 20, loop.call_soon))
+    budget = Budget(36 << 20, loop.call_soon)
+    budget.reserve.limit_bytes = 14 << 20
+    server = GrpcServer(methods(), loop=loop, budget=budget)
     mux = Mux(loop=loop, http2=server, http1=HttpServer(http_app, loop=loop))
     listener = Listener("127.0.0.1", port, mux.connection, loop=loop)
     await listener.start()

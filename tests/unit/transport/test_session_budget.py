@@ -5,6 +5,7 @@ import random
 import pytest
 
 from etcdkit.transport.flow.stalls import IDLE_CHECKS_MAX
+from tests.patience import wait_until
 from tests.unit.transport import wire
 from tests.unit.transport.flow.by_hand import MIB, fill, in_use
 from tests.unit.transport.pair import Pair, Recorder
@@ -19,6 +20,7 @@ def check_stalls(pair, count=IDLE_CHECKS_MAX + 1):
 def test_uploads_of_all_connections_wait_until_earlier_ones_are_answered():
     handled = []
     first = Pair(unary=handled.append, budget_bytes=16 * MIB)
+    first.budget.reserve.limit_bytes = 0
     pairs = [first, *(Pair(beside=first) for _ in range(4))]
     calls = [pair.start(bytes(200_000)) for pair in pairs for _ in range(10)]
 
@@ -77,7 +79,7 @@ def test_accounts_return_to_zero_however_calls_end(seed):
 
 
 def open_unread_streams(sizes_mib):
-    """The pool of streams has 16 MiB."""
+    """The pool of streams has 16 MiB, and there is no reserve."""
     sizes = iter(sizes_mib)
 
     def write(call):
@@ -86,6 +88,7 @@ def open_unread_streams(sizes_mib):
         return Recorder()
 
     pair = Pair(unary=lambda call: call.respond(b"ok"), stream=write, budget_bytes=128 * MIB)
+    pair.budget.reserve.limit_bytes = 0
     streams = [pair.start(None, b"/s/Stream") for _ in sizes_mib]
     for stream in streams:
         stream.pause_reading()
@@ -119,18 +122,72 @@ def test_a_slow_reader_is_not_stalled(pause):
     assert ended == (pause > IDLE_CHECKS_MAX)
 
 
-def test_an_idle_upload_loses_its_grant_to_a_waiting_one():
-    idle = Pair(unary=lambda call: call.respond(b"ok"), budget_bytes=16 * MIB)
-    begun = wire.headers(1, wire.request_fields(b"/s/Unary")) + wire.data(1, b"\0\0\x20\0\0", end=False)
-    idle.server.data_received(begun)
-    other = Pair(beside=idle)
-    call = other.unary(bytes(MIB))
+def begin_upload(pair, stream_id, sent_bytes=16_379):
+    """Announce 2 MiB, and send the start."""
+    start = wire.data(stream_id, b"\0\0\x20\0\0" + bytes(sent_bytes), end=False)
+    pair.server.data_received(wire.headers(stream_id, wire.request_fields(b"/s/Unary")) + start)
+
+
+@pytest.fixture
+def small():
+    """It has room for two such uploads."""
+    return Pair(unary=lambda call: call.respond(b"ok"), stream=Recorder().opened, budget_bytes=16 * MIB)
+
+
+def test_an_announced_size_gets_no_grant(small):
+    begin_upload(small, 1, sent_bytes=100)
+    assert not small.budget.uploads.used_bytes
+
+
+@pytest.mark.parametrize(("bytes_per_check", "is_ended"), [(0, True), (100, True), (4000, False)])
+def test_an_upload_that_barely_moves_loses_its_grant_to_a_waiting_one(small, bytes_per_check, is_ended):
+    begin_upload(small, 1)
+    begin_upload(small, 3)
+    other = Pair(beside=small)
+    call = other.unary(bytes(2_000_000))
     assert call.message is None
 
-    assert check_stalls(idle) == 1
-    other.exchange()
+    for _ in range(2 * IDLE_CHECKS_MAX):
+        small.server.data_received(wire.data(1, bytes(bytes_per_check), end=False))
+        check_stalls(small, 1)
+        other.exchange()
 
-    assert call.message == b"ok" and idle.server.alive
+    assert (call.message == b"ok", small.budget.stalls.ended_total) == (is_ended, is_ended) and small.server.alive
+
+
+def test_uploads_without_a_user_wait_only_for_each_other(small):
+    small.budget.lacks_token = lambda headers: (b"token", b"valid") not in headers
+    for stream_id in (1, 3, 5):
+        begin_upload(small, stream_id)
+
+    assert Pair(beside=small).unary(bytes(2_000_000), metadata=[(b"token", b"valid")]).message == b"ok"
+    assert small.budget.anonymous.waiting_count == 2
+
+
+def test_a_client_that_was_prompt_passes_a_full_pool():
+    known = Pair(unary=lambda call: call.respond(b"ok"), budget_bytes=128 * MIB)
+    wait_until(lambda: known.unary(bytes(MIB)) and known.server.accounts.uploads.is_prompt, "a quick upload")
+    fill(known.budget, "uploads")
+
+    assert Pair(beside=known).unary(bytes(MIB)).message is None
+    assert known.unary(bytes(MIB)).message == b"ok"
+
+
+@pytest.mark.parametrize("path", [b"/s/Unary", b"/s/Stream"])
+def test_a_frame_may_follow_the_acknowledgement_of_narrow_windows(small, path):
+    fill(small.budget, "calls")
+    for stream_id in range(1, 11, 2):
+        begin_upload(small, stream_id, sent_bytes=10_000)
+    small.server.data_received(wire.headers(11, wire.request_fields(path)))
+    assert wire.SETTINGS in [frame[0] for frame in wire.frames_of(b"".join(small.to_client.written))]
+
+    small.server.data_received(wire.frame(wire.SETTINGS, 1, 0))
+    updated = [it[2] for it in wire.frames_of(b"".join(small.to_client.written)) if it[0] == wire.WINDOW_UPDATE]
+    small.server.data_received(wire.data(11, wire.message(bytes(16_379))))
+
+    assert (11 in updated) == (path == b"/s/Stream")
+    assert small.methods[path].messages_received == 1 and small.server.alive
+    assert wire.RST_STREAM not in [frame[0] for frame in wire.frames_of(b"".join(small.to_client.written))]
 
 
 def test_responses_that_cannot_wait_are_bounded_over_all_connections():
@@ -143,12 +200,12 @@ def test_responses_that_cannot_wait_are_bounded_over_all_connections():
 
     for call in handled:
         call.respond(bytes(MIB))
-    assert first.budget.responses.used_bytes == 44 * MIB  # the pool, its overdraft, and two responses
+    assert first.budget.responses.used_bytes == 39 * MIB  # just below the budget and the reserve
 
     for pair in pairs:
         pair.server.resume_writing()
         pair.exchange()
-    assert [call.error for call in calls] == [0] * 44 + [INTERNAL_ERROR] * 56
+    assert [call.error for call in calls] == [0] * 39 + [INTERNAL_ERROR] * 61
     assert all(pair.server.alive for pair in pairs) and not in_use(first.budget)
 
 
@@ -162,7 +219,7 @@ def test_one_huge_response_ends_no_other():
     assert pair.budget.lists.used_bytes == 106 * MIB and pair.to_client.reading
 
 
-def test_calls_are_refused_only_beyond_the_overdraft_and_only_for_their_connection():
+def test_calls_are_refused_only_beyond_a_whole_budget_and_only_for_their_connection():
     handled = []
     flood = Pair(unary=handled.append, budget_bytes=MIB)
     calls = [flood.unary(b"") for _ in range(700)]

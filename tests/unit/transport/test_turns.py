@@ -159,11 +159,12 @@ def most_per_turn(served, done):
     return max(counts)
 
 
-@pytest.mark.parametrize(("unread_mib", "is_short"), [(17, True), (15, False)])
+@pytest.mark.parametrize(("unread_mib", "is_short"), [(25, True), (23, False)])
 def test_turns_are_short_only_above_the_limit_of_unread_data(unread_mib, is_short):
     done = []
     responses = iter([bytes(unread_mib << 20)])
     served = Served(StreamMethod(lambda call: Costly(call, done, next(responses, b""))))
+    served.budget.reserve.limit_bytes = 0
     served.session.data_received(opened_calls(100))
 
     assert (most_per_turn(served, done) == 1) == is_short

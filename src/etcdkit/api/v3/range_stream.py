@@ -17,7 +17,6 @@ Source: etcdserverpb.KV of 3.7, where the JSON gateway has no path for it.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from contextlib import closing
 from typing import Final, Protocol
@@ -26,7 +25,7 @@ from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.interceptors.stream_permission import StreamPermission
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream
 from etcdkit.base.errors import UNIMPLEMENTED, EtcdError, NoLeader
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.tasks import TaskOwner, wait_for_turn
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.range_chunks import CHUNK_BYTES, ChunkSteps, chunk_steps
@@ -87,7 +86,7 @@ class RangeStreamApi:
                 if not self._queue_next(waiting, steps):
                     return
                 await waiting.wait_room()
-                await asyncio.sleep(0)  # let other work run between two chunks
+                await wait_for_turn("range streams")
                 self._check_leader(call)
 
     async def _wait_budget(self, call: Call) -> None:

@@ -64,7 +64,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcdkit_disk_free_bytes", "gauge", "Free space on the disk of the store.", lambda s: s.metrics.disk_free_bytes),
     Family("etcdkit_defrag_needed_bytes", "gauge", "Free space that a defragmentation needs now; 0 if the free space is unknown.", lambda s: s.metrics.defrag_needed_bytes),
     Family("etcdkit_memory_budget_bytes", "gauge", "Memory budget for requests and responses.", lambda s: s.budget.total_bytes),
-    Family("etcdkit_memory_budget_limit_bytes", "gauge", "Part of the budget for each kind. Calls may wait above half of it.", lambda s: {(pool.kind,): pool.limit_bytes for pool in s.budget.pools}, ("kind",)),
+    Family("etcdkit_memory_budget_limit_bytes", "gauge", "Part of the budget for each kind. Some kinds may borrow more from a reserve.", lambda s: {(pool.kind,): pool.limit_bytes for pool in s.budget.pools}, ("kind",)),
     Family("etcdkit_memory_budget_used_bytes", "gauge", "Bytes of the budget in use or reserved.", lambda s: {(pool.kind,): pool.used_bytes for pool in s.budget.pools}, ("kind",)),
     Family("etcdkit_memory_budget_waiting_calls", "gauge", "Calls that wait for the budget.", lambda s: {(pool.kind,): pool.waiting_count for pool in s.budget.pools}, ("kind",)),
     Family("etcdkit_memory_budget_waits_total", "counter", "Times that a call had to wait for the budget.", lambda s: {(pool.kind,): pool.waited_total for pool in s.budget.pools}, ("kind",)),

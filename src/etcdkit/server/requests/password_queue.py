@@ -12,13 +12,12 @@ from typing import Any, Final, Protocol
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import UNAVAILABLE, Canceled, RequestTooManyRequests
+from etcdkit.base.memory_plan import WAITING_LOGIN_BYTES
 
 # Many more than there are threads, because equal logins can share only a computation that is started.
 STARTED_MAX: Final = 128
 # One connection delays the others by less than half a second.
 STARTED_PER_CONNECTION_MAX: Final = 8
-# A request stays in memory until its turn, also if its client has left. About 8,000 fit: several minutes of work.
-WAITING_BYTES_MAX: Final = 32 << 20
 REQUEST_BYTES: Final = 4096
 # Without a caller, it is not known whether the client still waits.
 UNKNOWN_CALLER_SECONDS_MAX: Final = 30.0
@@ -68,7 +67,7 @@ class PasswordQueue:
     async def wait_turn(self, caller: Caller | None, password_bytes: int) -> None:
         """Wait until one computation may be added, in the same turn. Raise Canceled or RequestTooManyRequests."""
         own, size = self._turnstile_of(caller), REQUEST_BYTES + password_bytes
-        if own.waiting_bytes + size > WAITING_BYTES_MAX - self._all.waiting_bytes:  # so it leaves room for others
+        if own.waiting_bytes + size > WAITING_LOGIN_BYTES - self._all.waiting_bytes:  # so it leaves room for others
             raise _refusal()
         own.waiting_bytes += size
         self._all.waiting_bytes += size

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from etcdkit.base.allowance import get_allowance
 from etcdkit.base.errors import AuthOldRevision, Canceled, EtcdError, InvalidAuthToken, Stopped, Timeout, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.base.request_ids import RequestIdGenerator
@@ -69,6 +70,7 @@ class Reads:
         self._range_seconds = range_seconds
         self._responses = responses
         self._loop = loop
+        self._allowance = get_allowance(loop, stopwatch)
         self._raft_loop = raft_loop
         self._store = store
         self._ids = request_ids
@@ -81,7 +83,7 @@ class Reads:
         self._undelivered: list[Claim] = []
         self._checked_at = 0.0
         self._sliced = SlicedReads(
-            lambda step: loop.call_soon(raft_loop.guard, step),
+            self._run_later,
             lambda call_id, result: responses.deliver([(call_id, result)]),
             responses.is_cancelled,
             store.counters,
@@ -209,7 +211,7 @@ class Reads:
         if size > CALL_BYTES:
             claim = self._responses.get_accounts(read.call_id).for_response(size).try_claim(size)
             if claim is None:
-                self._sliced.start(self._make_large(read, size))
+                self._sliced.start(self._make_large(read, size, size))
                 return size
             self._undelivered.append(claim)
         if self._range_seconds is not None:
@@ -227,9 +229,12 @@ class Reads:
             success = "false" if isinstance(result, EtcdError) else "true"
             observe_child(self._range_seconds, (success,), APPLY_BUCKETS, seconds)
 
+    def _run_later(self, kind: str, step: Callable[[], None]) -> None:
+        self._allowance.call_soon(kind, partial(self._raft_loop.guard, step))
+
     def _serve_later(self, read: Read) -> None:
         if not self._unserved:
-            self._loop.call_soon(self._raft_loop.guard, self._serve_rest)
+            self._run_later("reads", self._serve_rest)
         self._unserved.add(read, self._responses.get_accounts(read.call_id), self._estimate_keys(read))
 
     def _serve_rest(self) -> None:
@@ -238,7 +243,7 @@ class Reads:
         while self._unserved and size <= ANSWERED_BYTES_MAX:
             size += self._serve_one(self._unserved.take_next(), results)
         if self._unserved:
-            self._loop.call_soon(self._raft_loop.guard, self._serve_rest)
+            self._run_later("reads", self._serve_rest)
         self._deliver(results)
 
     def _estimate_keys(self, read: Read) -> int:
@@ -273,7 +278,7 @@ class Reads:
             answer: Answer = done.value
             return answer
         built_bytes = self._store.counters.listed_bytes - listed_before
-        large = self._make_large(read, max(built_bytes, self._estimate_bytes(read)))
+        large = self._make_large(read, 0, max(built_bytes, self._estimate_bytes(read)))
         large.steps, large.built_bytes = self._continue(read, steps), built_bytes
         self._sliced.start(large)
         return None
@@ -281,11 +286,11 @@ class Reads:
     def _estimate_bytes(self, read: Read) -> int:
         if read.kind != kinds.RANGE:
             return SLICE_BYTES
-        size = estimate_response_bytes(self._store.open_view(SLICE_KVS), read.request)
-        return min(size, self._responses.budget.lists.limit_bytes // 2)  # a wrong guess must not block the pool
+        return estimate_response_bytes(self._store.open_view(SLICE_KVS), read.request)
 
-    def _make_large(self, read: Read, size: int) -> LargeRead:
-        accounts, cost = self._responses.get_accounts(read.call_id), size + KEY_COST_BYTES * self._estimate_keys(read)
+    def _make_large(self, read: Read, size: int, expected_bytes: int) -> LargeRead:
+        accounts = self._responses.get_accounts(read.call_id)
+        cost = expected_bytes + KEY_COST_BYTES * self._estimate_keys(read)
         return LargeRead(read.call_id, accounts, partial(self._restart, read), size=size, cost=cost)
 
     def _restart(self, read: Read) -> Steps[Answer]:

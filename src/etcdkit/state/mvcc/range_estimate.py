@@ -9,7 +9,7 @@ from etcdkit.state.mvcc.range_chunks import KEY_FIELDS_BYTES_MAX
 from etcdkit.state.mvcc.range_query import RangeQuery
 from etcdkit.state.mvcc.read_view import ReadView, end_of
 
-# The first key that exists among so many stands for all.
+# Of so many keys, the first or the last one that exists stands for all: whichever is smaller.
 SAMPLED_KEYS: Final = 16
 
 
@@ -28,8 +28,13 @@ def estimate_response_bytes(view: ReadView, request: RangeRequest) -> int:
         count = min(count, view.keyspace.index.count(request.key, end_of(request.range_end)))
     if request.limit > 0:
         count = min(count, request.limit)
-    for key in next(view.walk_keys(request.key, request.range_end, view.revision, SAMPLED_KEYS), []):
+    keys = next(view.walk_keys(request.key, request.range_end, view.revision, SAMPLED_KEYS), [])
+    return count * min(_measure_first(view, request, keys), _measure_first(view, request, keys[::-1]))
+
+
+def _measure_first(view: ReadView, request: RangeRequest, keys: list[bytes]) -> int:
+    for key in keys:
         record = view.find(key)
         if record is not None:
-            return count * (KEY_FIELDS_BYTES_MAX + len(key if request.keys_only else view.read(record)))
+            return KEY_FIELDS_BYTES_MAX + len(key if request.keys_only else view.read(record))
     return 0

@@ -1,6 +1,6 @@
 """The memory budget: which call may use memory, which one waits, and which stalled stream is ended.
 
-    pool.py       one part of the budget, with the rule that grants its bytes
+    pool.py       one part of the budget, with the rules that grant its bytes; and the reserve
     budget.py     the pools of a member, and the accounts of a connection
     scheduler.py  the order of work that needs time instead of memory
     stalls.py     ends streams that hold what other calls wait for

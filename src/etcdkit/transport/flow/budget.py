@@ -3,6 +3,7 @@
     pool        holds                                          when it is short
     calls       unary calls, and data sent without a grant     HTTP/2 windows become narrow
     uploads     large requests, until they are answered        the rest of a request waits at the client
+    anonymous   the same, if they have no valid user           the same
     proposals   writes between admission and result            writes wait before their timeout starts
     responses   unsent responses of up to 2 MiB                reads wait
     lists       larger ones, also while they are built         reads wait
@@ -11,42 +12,53 @@
 A call waits only for a pool below those that it holds, so the pools cannot deadlock. And a flood of one kind does not
 stop the others. Raft, peer traffic and the member's own proposals have no account, and never wait.
 
-The sizes come from base/memory_plan.py.
+The pools that slow clients can fill borrow from the reserve. The sizes come from base/memory_plan.py.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from typing import Final
 
 from etcdkit.base.memory_plan import MemoryPlan
-from etcdkit.transport.flow.pool import Account, CallSoon, Pool
+from etcdkit.transport.flow.pool import Account, CallSoon, Pool, Reserve
 from etcdkit.transport.flow.sizes import RESPONSE_BYTES_MAX
 from etcdkit.transport.flow.stalls import Stalls
 
 # What each connection may hold of a pool, even if that is full.
 MINIMUM_BYTES: Final = 32 * 1024
 
+Headers = Iterable[tuple[bytes, bytes]]
+
+
+def _needs_no_user(headers: Headers) -> bool:
+    return False
+
 
 class Budget:
     """The pools of one member or proxy."""
 
-    def __init__(self, total_bytes: int, call_soon: CallSoon) -> None:
-        plan = MemoryPlan(total_bytes)
+    def __init__(self, total_bytes: int, call_soon: CallSoon, plan: MemoryPlan | None = None) -> None:
+        plan = plan or MemoryPlan(total_bytes)
+        shares, reserve = plan.pool_bytes, Reserve(total_bytes, plan.reserve_bytes)
 
-        def make_pool(kind: str, minimum_bytes: int) -> Pool:
-            limit_bytes, overdraft_bytes = plan.pool_bytes[kind], plan.overdraft_bytes(kind)
-            return Pool(kind, limit_bytes, call_soon, minimum_bytes=minimum_bytes, overdraft_bytes=overdraft_bytes)
+        def make_pool(kind: str, minimum_bytes: int, borrows: bool) -> Pool:
+            return Pool(kind, shares[kind], reserve, call_soon, minimum_bytes=minimum_bytes, borrows=borrows)
 
         self.total_bytes: Final = total_bytes
-        self.calls: Final = make_pool("calls", MINIMUM_BYTES)
-        self.uploads: Final = make_pool("uploads", MINIMUM_BYTES)
-        self.proposals: Final = make_pool("proposals", 0)
-        self.responses: Final = make_pool("responses", MINIMUM_BYTES)
-        self.lists: Final = make_pool("lists", MINIMUM_BYTES)
-        self.streams: Final = make_pool("streams", MINIMUM_BYTES)
+        self.reserve: Final = reserve
+        self.calls: Final = make_pool("calls", MINIMUM_BYTES, borrows=False)
+        self.uploads: Final = make_pool("uploads", MINIMUM_BYTES, borrows=True)
+        self.anonymous: Final = make_pool("anonymous", MINIMUM_BYTES, borrows=False)
+        self.proposals: Final = make_pool("proposals", 0, borrows=False)
+        self.responses: Final = make_pool("responses", MINIMUM_BYTES, borrows=True)
+        self.lists: Final = make_pool("lists", MINIMUM_BYTES, borrows=True)
+        self.streams: Final = make_pool("streams", MINIMUM_BYTES, borrows=True)
         self.backlog_bytes_max: Final = plan.watch_backlog_bytes
-        self.pools: Final = [self.calls, self.uploads, self.proposals, self.responses, self.lists, self.streams]
-        self.stalls: Final = Stalls([self.uploads, self.responses, self.lists, self.streams])
+        self.pools: Final = reserve.pools
+        self.stalls: Final = Stalls([self.uploads, self.anonymous, self.responses, self.lists, self.streams])
+        # Whether authentication is on, and a request has no valid token. This only chooses its pool.
+        self.lacks_token: Callable[[Headers], bool] = _needs_no_user
         # For calls whose connection is not known.
         self.common: Final = Accounts(self, "")
 
@@ -72,10 +84,15 @@ class Accounts:
     def __init__(self, budget: Budget, peer: str) -> None:
         self.calls: Final = Account(budget.calls, peer)
         self.uploads: Final = Account(budget.uploads, peer)
+        self.anonymous: Final = Account(budget.anonymous, peer)
         self.proposals: Final = Account(budget.proposals, peer)
         self.responses: Final = Account(budget.responses, peer)
         self.lists: Final = Account(budget.lists, peer)
         self.streams: Final = Account(budget.streams, peer)
+
+    def set_prompt(self, is_prompt: bool) -> None:
+        for account in (self.uploads, self.responses, self.lists, self.streams):
+            account.is_prompt = is_prompt
 
     def for_response(self, size: int) -> Account:
         return self.responses if size <= RESPONSE_BYTES_MAX else self.lists

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.transport.flow.budget import Budget
-from etcdkit.transport.flow.pool import Claim, Pool
-from etcdkit.transport.flow.sizes import REQUEST_COPIES
+from etcdkit.transport.flow.pool import Account, Claim, Pool
+from etcdkit.transport.flow.sizes import PROGRESS_BYTES, REQUEST_COPIES
 from etcdkit.transport.flow.stalls import Holder
 from etcdkit.transport.flow.waiting import wait_granted
 
@@ -39,11 +39,13 @@ class HttpFlow:
         self.peer = peer
         self.accounts = budget.open_accounts(peer)
         self.may_stall = False  # the application limits this response's unsent data and its age
+        self._budget = budget
         self._connections = budget.stalls.connections
         self._body_bytes_max = body_bytes_max
         self._find_send_position = find_send_position
         self._abort = abort
-        self._events = 0  # pieces received and sent
+        self._received_bytes = 0
+        self._sent_pieces = 0
         self._is_receiving = False
         self._running = 0
         self._buffered: Claim | None = None
@@ -59,11 +61,11 @@ class HttpFlow:
             nonlocal received_bytes, is_uploading, upload
             if is_uploading and upload is None and max(announced_bytes, received_bytes) > SMALL_BODY_BYTES:
                 size = min(announced_bytes or self._body_bytes_max, self._body_bytes_max)
-                upload = await wait_granted(self.accounts.uploads, REQUEST_COPIES * size)
+                upload = await wait_granted(self._choose_account(scope), REQUEST_COPIES * size)
             self._is_receiving = is_uploading
             message = await receive()
             self._is_receiving = False
-            self._events += 1
+            self._received_bytes += len(message.get("body", b""))
             received_bytes += len(message.get("body", b""))
             is_uploading = is_uploading and message.get("more_body", False)
             return message
@@ -73,7 +75,7 @@ class HttpFlow:
             is_uploading = False
             if upload is not None:
                 upload.release()
-            self._events += 1
+            self._sent_pieces += 1
             await send(message)
 
         self.may_stall = False
@@ -86,6 +88,11 @@ class HttpFlow:
                 upload.release()
             self._running -= 1
             self._update_registration()
+
+    def _choose_account(self, scope: Scope) -> Account:
+        """The v2 API has users of its own, and guests."""
+        is_anonymous = not scope["path"].startswith("/v2/") and self._budget.lacks_token(scope["headers"])
+        return self.accounts.anonymous if is_anonymous else self.accounts.uploads
 
     def set_buffered(self, size: int) -> None:
         """Count the bytes in the transport's buffer. A response that is written at once stays there."""
@@ -107,14 +114,14 @@ class HttpFlow:
 
     def find_holders(self, pool: Pool) -> list[tuple[Holder, int]]:
         accounts = self.accounts
-        waiting = [accounts.uploads] if self._is_receiving else []
+        waiting = [accounts.uploads, accounts.anonymous] if self._is_receiving else []
         if self._find_send_position() is not None and not self.may_stall:
             waiting += [accounts.responses, accounts.lists, accounts.streams]
         return [(self, account.used_bytes) for account in waiting if account.pool is pool and account.used_bytes]
 
     @property
     def progress(self) -> int:
-        return hash((self._events, self._find_send_position()))
+        return hash((self._received_bytes // PROGRESS_BYTES, self._sent_pieces, self._find_send_position()))
 
     def shed(self) -> None:
         """End the response so that the client sees that it is incomplete."""

@@ -1,18 +1,22 @@
-"""A pool: one part of the memory budget. Each connection has an account in it.
+"""A pool is one part of the memory budget. Each connection has an account in it, and all pools share one reserve.
 
     account.claim(size, on_granted)   asks for bytes before they are allocated; it may have to wait
-    account.add(size)                 counts bytes that exist already; it never fails, and may overdraw the pool
+    account.add(size)                 counts bytes that exist already; it never fails
+
+    |  first half  |  borrowed from the reserve  |  second half  |
+    '---------------- open room -----------------'--- headroom --'
 
 A claim is granted if one of these holds:
-  1. At most half of the pool is in use. Its size does not matter, so a request larger than the budget runs, too.
-  2. The account stays within a small minimum.
-  3. As much stays free as the account then holds. So a connection cannot take everything, and large claims leave room
-     for smaller ones.
-  4. It is the next in turn, others have overtaken it for long, and the pool is not overdrawn. So none starves.
+  1. It fits into the open room. So none waits for a slow client while the member has memory to spare.
+  2. It is small: the account stays within a minimum, or the claim leaves twice its size of the headroom free.
+  3. Its client has been prompt, and no other client uses this rule. Size cannot tell it from slow ones of its kind.
+  4. It may have any size: at most half of the pool is in use, or others have overtaken it for long.
+
+What does not fit of one message is the pool's excess. It takes no headroom, so a huge response stops no small one.
 
 Waiting claims are served in turn. Each connection has a queue for each order of magnitude, so its small calls do not
-wait behind all its large ones. Apart from the minimums, grants exceed the pool's limit by at most one claim. A call
-that waits must hold nothing of the same pool, or two calls could wait for each other.
+wait behind all its large ones. A call that waits must hold nothing of the same pool, or two calls could wait for each
+other.
 """
 
 from __future__ import annotations
@@ -33,11 +37,48 @@ def _ignore_grant() -> None:
     """The callback of a claim that does not wait."""
 
 
+class Reserve:
+    """The memory beyond the pools' shares: for slow clients, data that cannot wait, and snapshot processes."""
+
+    def __init__(self, budget_bytes: int, limit_bytes: int) -> None:
+        self.budget_bytes: Final = budget_bytes
+        self.limit_bytes = limit_bytes
+        self.child_bytes = 0  # of snapshot processes
+        self.index_bytes = 0  # They are not lent. But they never go away, so no call is ended for them.
+        self.pools: Final[list[Pool]] = []  # each adds itself
+        self._margin_bytes: Final = budget_bytes // 8  # stays free for small claims
+
+    @property
+    def spare_bytes(self) -> int:
+        """What is left if all pools fill their shares. It may be negative."""
+        size = self.limit_bytes - self._margin_bytes - self.child_bytes - self.index_bytes
+        for pool in self.pools:
+            size -= pool.debt_bytes
+        return size
+
+    @property
+    def free_bytes(self) -> int:
+        """What is left now, with the unused parts of the shares."""
+        size = self.budget_bytes + max(self.limit_bytes - self.child_bytes, self._margin_bytes)
+        for pool in self.pools:
+            size -= pool.used_bytes - pool.excess_bytes
+        return size
+
+    @property
+    def is_exhausted(self) -> bool:
+        return self.free_bytes < self._margin_bytes
+
+    def wake_pools(self) -> None:
+        for pool in self.pools:
+            if pool.waiting_count:
+                pool.serve_soon()
+
+
 class Pool:
     """The bytes of one kind, for all connections."""
 
     def __init__(
-        self, kind: str, limit_bytes: int, call_soon: CallSoon, *, minimum_bytes: int, overdraft_bytes: int
+        self, kind: str, limit_bytes: int, reserve: Reserve, call_soon: CallSoon, *, minimum_bytes: int, borrows: bool
     ) -> None:
         self.kind: Final = kind
         self.limit_bytes = limit_bytes
@@ -48,49 +89,93 @@ class Pool:
         self.waiting_bytes = 0
         self.waited_total = 0
         self.shed_total = 0
-        self.overdraft_bytes = overdraft_bytes
+        self.borrowed_bytes = 0
+        self.excess_bytes = 0
+        self._borrows: Final = borrows
+        self._reserve: Final = reserve
         self._call_soon = call_soon
         # Invariant: no queue is empty.
         self._queues: OrderedDict[tuple[Account, int], OrderedDict[Claim, None]] = OrderedDict()
         self._is_serve_due = False
         self._overtaken_bytes = 0  # granted since the first of `_queues` became the first
-        self._borrower: Account | None = None  # the largest account, if it has held more than half of the pool
-        self._largest_message_bytes = 0  # since the pool became tight
         self._pieces: dict[int, _Piece] = {}  # by the id of the bytes object
         self._shared = Account(self, "")
+        self._excess_holder = self._shared
+        self._held_before_bytes = 0  # by that account: what it holds above this is the rest of its message
+        self._prompt_holder: Account | None = None  # uses rule 3, until it holds nothing
+        reserve.pools.append(self)
 
     @property
     def is_tight(self) -> bool:
-        """Whether claims may have to wait."""
+        """Whether more than half of the pool's own share is in use."""
         return 2 * self.used_bytes > self.limit_bytes
 
     @property
     def is_exhausted(self) -> bool:
-        """Whether bytes that could not wait have used up the overdraft. One message may have any size."""
-        return self.used_bytes - self._largest_message_bytes > self.limit_bytes + self.overdraft_bytes
+        """Whether bytes that could not wait have taken all that they may."""
+        overdrawn_bytes = self.used_bytes - self.excess_bytes - self.limit_bytes - self.borrowed_bytes
+        if not self._borrows and overdrawn_bytes > self._reserve.budget_bytes:
+            return True  # the memory of calls is only estimated, so they must not come close to the limit
+        return overdrawn_bytes > 0 and self._reserve.is_exhausted
+
+    @property
+    def debt_bytes(self) -> int:
+        """What the pool takes of the reserve."""
+        return max(self.borrowed_bytes, self.used_bytes - self.limit_bytes)
+
+    @property
+    def open_bytes(self) -> int:
+        """What is left of the open room; negative if more is in use."""
+        return self.limit_bytes // 2 + self._find_credit() - self.used_bytes
+
+    def _find_credit(self) -> int:
+        """Return how much the pool may borrow in all. It leaves a third for a flood of another kind."""
+        if not self._borrows:
+            return 0
+        return max(self.borrowed_bytes, 2 * (self._reserve.spare_bytes + self.debt_bytes) // 3)
 
     def allows(self, account: Account, size: int) -> bool:
-        """Return whether one of the rules 1 to 3 holds."""
-        if not self.is_tight or account.used_bytes + size <= self.minimum_bytes:
+        """Return whether a new claim need not wait."""
+        return self._has_room(account, size) or self._admits_prompt(account, size)
+
+    def _has_room(self, account: Account, size: int) -> bool:
+        if not self.used_bytes or account.used_bytes + size <= self.minimum_bytes:
             return True
-        free_bytes = self.limit_bytes - self.used_bytes - size
-        if self._borrower is not None:  # a huge response on a slow link must not stop all other connections
-            free_bytes += max(self._borrower.used_bytes - self.limit_bytes // 2, 0)
-        return account.used_bytes + size <= free_bytes
+        if self._borrows and self._reserve.is_exhausted:
+            return 3 * size <= self._reserve.free_bytes and self._is_small(account, size)
+        return not self.is_tight or size <= self.open_bytes or self._is_small(account, size)
+
+    def _is_small(self, account: Account, size: int) -> bool:
+        """What the connection may hold of the headroom counts twice, so it leaves as much to others."""
+        taken_bytes = max(-self.open_bytes - self.excess_bytes, 0)
+        return 3 * size + min(account.used_bytes, taken_bytes) <= self.limit_bytes // 2 - taken_bytes
+
+    def _admits_prompt(self, account: Account, size: int) -> bool:
+        if not account.is_prompt or account.used_bytes + size > self.limit_bytes // 4:
+            return False
+        holder = self._prompt_holder
+        return holder is None or holder is account
 
     def maybe_shed(self, account: Account, size: int) -> bool:
         """Return whether a call must be ended instead of adding `size` bytes that cannot wait: the last resort."""
-        self._largest_message_bytes = max(self._largest_message_bytes, size) if self.is_tight else size
-        if not self.is_exhausted or account.used_bytes + size <= self.minimum_bytes:
-            return False
-        if account.used_bytes + size <= self.limit_bytes // len(self.accounts):
-            return False
-        self.shed_total += 1
-        return True
+        if self.is_exhausted:
+            if account.used_bytes + size > max(self.minimum_bytes, self.limit_bytes // len(self.accounts)):
+                self.shed_total += 1
+                return True
+        if 4 * size > self.limit_bytes:
+            self._note_excess(account, size)
+        return False
+
+    def _note_excess(self, account: Account, size: int) -> None:
+        """A message that must take no headroom is about to be added."""
+        excess_bytes = size - max(self.open_bytes, 0)
+        if excess_bytes > self.excess_bytes:
+            self.excess_bytes = excess_bytes
+            self._excess_holder, self._held_before_bytes = account, account.used_bytes
 
     def resize(self, limit_bytes: int) -> None:
         self.limit_bytes = limit_bytes
-        self._serve_soon()
+        self.serve_soon()
 
     def add(self, account: Account, size: int) -> None:
         if not size:
@@ -103,10 +188,21 @@ class Pool:
         if not account.used_bytes:
             del self.accounts[account]
         if size < 0:
-            self._serve_soon()
-        elif 2 * account.used_bytes > self.limit_bytes:
-            if self._borrower is None or account.used_bytes > self._borrower.used_bytes:
-                self._borrower = account
+            self.serve_soon()
+        elif self._borrows and self.used_bytes - self.borrowed_bytes > self.limit_bytes // 2:
+            self.borrowed_bytes = min(self.used_bytes - self.limit_bytes // 2, self._find_credit())
+
+    def _settle(self) -> None:
+        """Take back what is no longer used. Not at each release: a claim's bytes pass to the transport in two steps."""
+        taken_before = self.borrowed_bytes + self.excess_bytes
+        above_half_bytes = max(self.used_bytes - self.limit_bytes // 2, 0)
+        self.borrowed_bytes = min(self.borrowed_bytes, above_half_bytes)
+        rest_bytes = max(self._excess_holder.used_bytes - self._held_before_bytes, 0)
+        self.excess_bytes = min(self.excess_bytes, rest_bytes, above_half_bytes - self.borrowed_bytes)
+        if self._prompt_holder is not None and not self._prompt_holder.used_bytes:
+            self._prompt_holder = None
+        if self.borrowed_bytes + self.excess_bytes < taken_before:
+            self._reserve.wake_pools()
 
     # -- pieces that several streams may send, such as a watch event
 
@@ -134,7 +230,7 @@ class Pool:
 
     def maybe_grant(self, claim: Claim) -> bool:
         """Grant a new claim if the rules allow it. Bytes that were just released go to the waiting claims first."""
-        if self._is_serve_due and claim.account.used_bytes + claim.size > self.minimum_bytes:
+        if self._is_serve_due and self.waiting_count and claim.account.used_bytes + claim.size > self.minimum_bytes:
             return False
         if not self.allows(claim.account, claim.size):
             return False
@@ -142,10 +238,22 @@ class Pool:
         return True
 
     def grant(self, claim: Claim) -> None:
+        account, size = claim.account, claim.size
+        if 2 * (self.used_bytes + size) > self.limit_bytes and size > self.minimum_bytes:
+            self._note_exception(account, size)
         claim.is_granted = True
-        self.add(claim.account, claim.size)
+        self.add(account, size)
         if self.waiting_count:
-            self._overtaken_bytes += claim.size
+            self._overtaken_bytes += size
+
+    def _note_exception(self, account: Account, size: int) -> None:
+        """Rules 3 and 4 each serve one client at a time."""
+        if size <= self.open_bytes or self._is_small(account, size):
+            return
+        if self._admits_prompt(account, size):
+            self._prompt_holder = account
+        else:
+            self._note_excess(account, size)
 
     def enqueue(self, claim: Claim, on_granted: Callable[[], object]) -> None:
         self._queues.setdefault(claim.queue_key, OrderedDict())[claim] = None
@@ -157,7 +265,7 @@ class Pool:
 
     def withdraw(self, claim: Claim) -> None:
         self._dequeue(claim)
-        self._serve_soon()
+        self.serve_soon()
 
     def _dequeue(self, claim: Claim) -> None:
         queue = self._queues[claim.queue_key]
@@ -175,18 +283,23 @@ class Pool:
         return next(iter(self._queues[next(iter(self._queues))]))
 
     def _is_overdue(self, claim: Claim) -> bool:
-        """Return whether rule 4 holds."""
+        """Return whether the claim is next in turn, has waited long, and the member can afford it."""
         if self._overtaken_bytes < OVERTAKEN_TIMES * min(claim.size, self.limit_bytes):
             return False
-        return self.used_bytes <= self.limit_bytes and claim is self._get_next()
+        if self.excess_bytes or self.used_bytes > self.limit_bytes + self.borrowed_bytes:
+            return False
+        is_affordable = self.used_bytes <= self.limit_bytes or claim.size <= self._reserve.free_bytes
+        return is_affordable and claim is self._get_next()
 
-    def _serve_soon(self) -> None:
+    def serve_soon(self) -> None:
         """Not at once: bytes are released in places where no handler may run."""
-        if self.waiting_count and not self._is_serve_due:
+        has_work = self.waiting_count or self.borrowed_bytes or self.excess_bytes
+        if (has_work or self._prompt_holder is not None) and not self._is_serve_due:
             self._is_serve_due = True
             self._call_soon(self._serve)
 
     def _serve(self) -> None:
+        self._settle()
         self._is_serve_due = False
         granted: list[tuple[Claim, Callable[[], object]]] = []
         turns = list(self._queues)
@@ -201,7 +314,7 @@ class Pool:
                 self._queues.move_to_end(key)
                 turns.append(key)
             if len(granted) == GRANTS_AT_ONCE_MAX:
-                self._serve_soon()
+                self.serve_soon()
                 break
         for claim, on_granted in granted:
             if claim.is_granted:  # an earlier callback may have released it
@@ -215,6 +328,7 @@ class Account:
         self.pool: Final = pool
         self.peer: Final = peer
         self.used_bytes = 0
+        self.is_prompt = False  # the connection's last large message took only a moment
 
     def allows(self, size: int) -> bool:
         return self.pool.allows(self, size)

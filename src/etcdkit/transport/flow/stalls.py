@@ -52,6 +52,7 @@ class Stalls:
         """Note each stream's progress, and end those that must go; return the addresses of their clients."""
         peers: list[str] = []
         for pool in self._seen:
+            pool.serve_soon()  # not each change of the reserve wakes the pools
             self._seen[pool] = self._look_at(pool) if pool.is_tight else {}
             for holder in self._choose(pool):
                 del self._seen[pool][holder]
@@ -72,7 +73,7 @@ class Stalls:
     def _choose(self, pool: Pool) -> list[Holder]:
         if not (pool.waiting_count or pool.is_exhausted):
             return []
-        missing_bytes = pool.used_bytes + pool.waiting_bytes - pool.limit_bytes // 2
+        missing_bytes = pool.waiting_bytes - pool.open_bytes
         chosen = []
         for holder, seen in sorted(self._seen[pool].items(), key=lambda item: -item[1].size):
             if missing_bytes > 0 and seen.idle_checks >= IDLE_CHECKS_MAX:

@@ -99,6 +99,7 @@ cdef class Stream:
     cdef readonly bint streaming
     cdef bint ignoring                     # further data is ignored: refused, answered, or a unary message is complete
     cdef uint8_t prefix_in[5]
+    cdef uint8_t hides_update              # its next WINDOW_UPDATE is not sent: see `tolerate_late_frame`
     cdef int prefix_have
     cdef PyObject *partial                 # a bytes object being filled; NULL if no message is being received
     cdef size_t partial_have, partial_room, partial_need
@@ -150,6 +151,9 @@ cdef class Stream:
     cdef bint maybe_claim(self, size_t size) except -1
     cdef bint maybe_inflate_request(self) except -1
     cdef void open_window(self)
+    cdef void tolerate_late_frame(self)
+    cdef void begin_timing(self, size_t size)
+    cdef void end_timing(self, bint is_complete)
     cdef void release_claim(self)
     cdef void free_partial(self)
     cdef void drop_upload(self)
@@ -212,6 +216,8 @@ cdef class Session:
     cdef bint is_crowded                   # `calls` was, after the last read
     cdef size_t crowded_bytes              # what `calls` had then; windows widen again at half of it
     cdef uint64_t uploaded_bytes           # received with a grant
+    cdef int32_t timed_id                  # the stream whose large message is timed; 0: none
+    cdef double timed_at
     # Sending.
     cdef bint dirty, writable
     cdef size_t sent_bytes                 # since the last wait for a turn

@@ -16,7 +16,7 @@ A server charges its memory to a budget (`transport/flow`). It keeps reading, an
 that no call blocks another.
   calls     A stream window is 32 KiB. What arrives within it is counted, and so is each unary call. While a connection holds
             too much of that, its stream windows are narrow, so the rest of its data waits at the client.
-  uploads   A message larger than half a window claims its size, and gets a window for the whole message with the grant.
+  uploads   A message claims its size once it has filled half a window, and gets a window for the rest with the grant.
   output    Queued messages are counted until they are sent. Handlers claim room before they build a large one.
 As a last resort, a call that cannot wait is reset (`Stream.shed`).
 
@@ -169,6 +169,12 @@ cdef uint64_t RESET_RATE = 4096
 cdef size_t CALL_BYTES = sizes.CALL_BYTES
 cdef size_t REQUEST_COPIES = sizes.REQUEST_COPIES
 cdef size_t RESPONSE_BYTES_MAX = sizes.RESPONSE_BYTES_MAX
+cdef size_t PROGRESS_BYTES = sizes.PROGRESS_BYTES
+# A client is prompt if a message that is larger than the buffers on its way took no longer than this.
+cdef size_t TIMED_BYTES_MIN = 512 * 1024
+cdef double PROMPT_SECONDS_MAX = 1.0
+# The largest DATA frame that we accept.
+cdef int32_t FRAME_BYTES_MAX = 16384
 # Enough for a keep-alive or a get.
 cdef int32_t NARROW_WINDOW_BYTES = 512
 # More than a connection has stream ids.

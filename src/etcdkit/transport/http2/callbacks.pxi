@@ -163,6 +163,17 @@ cdef void request_head(Session session, Stream call) noexcept:
         call.count_pending(CALL_BYTES + call.header_bytes)
 
 
+cdef int before_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me) noexcept:
+    cdef Stream call
+    if frame.hd.type != WINDOW_UPDATE or frame.hd.stream_id == 0:
+        return 0
+    call = (<Session>me).find(frame.hd.stream_id)
+    if call is None or not call.hides_update:
+        return 0
+    call.hides_update = False
+    return ERR_CANCEL
+
+
 cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me) noexcept:
     cdef Session session = <Session>me
     cdef Stream call
@@ -239,6 +250,7 @@ cdef void call_closed(Session session, Stream call, uint32_t error) noexcept:
         is_incomplete = not call.streaming and call.has_output()
         call.unprocessed = call.id > session.last_stream_id or (error == REFUSED_STREAM and is_incomplete)
     session.endpoint.forget_deadline(call)
+    call.end_timing(not error and call.sent_bytes >= TIMED_BYTES_MIN)
     call.drop_output()
     call.drop_upload()
     call.count_input(-<ssize_t>call.held)
@@ -285,6 +297,7 @@ cdef int make_callbacks() except -1:
     nghttp2_session_callbacks_set_on_header_callback(CALLBACKS, on_header)
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(CALLBACKS, on_data)
     nghttp2_session_callbacks_set_on_frame_recv_callback(CALLBACKS, on_frame)
+    nghttp2_session_callbacks_set_before_frame_send_callback(CALLBACKS, before_frame_send)
     nghttp2_session_callbacks_set_on_frame_send_callback(CALLBACKS, on_frame_send)
     nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(CALLBACKS, on_invalid_frame)
     nghttp2_session_callbacks_set_on_stream_close_callback(CALLBACKS, on_stream_close)

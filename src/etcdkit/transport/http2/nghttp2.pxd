@@ -69,6 +69,8 @@ cdef extern from "nghttp2/nghttp2.h":
                                              void *) noexcept)
     void nghttp2_session_callbacks_set_on_frame_recv_callback(
         nghttp2_session_callbacks *, int (*)(nghttp2_session *, const nghttp2_frame *, void *) noexcept)
+    void nghttp2_session_callbacks_set_before_frame_send_callback(
+        nghttp2_session_callbacks *, int (*)(nghttp2_session *, const nghttp2_frame *, void *) noexcept)
     void nghttp2_session_callbacks_set_on_frame_send_callback(
         nghttp2_session_callbacks *, int (*)(nghttp2_session *, const nghttp2_frame *, void *) noexcept)
     void nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(
@@ -121,6 +123,7 @@ cdef extern from "nghttp2/nghttp2.h":
     int nghttp2_session_consume_stream(nghttp2_session *, int32_t, size_t)
     int nghttp2_session_set_local_window_size(nghttp2_session *, uint8_t, int32_t, int32_t)
     int32_t nghttp2_session_get_stream_local_window_size(nghttp2_session *, int32_t)
+    int32_t nghttp2_session_get_stream_effective_recv_data_length(nghttp2_session *, int32_t)
     int32_t nghttp2_session_get_stream_effective_local_window_size(nghttp2_session *, int32_t)
     int nghttp2_session_set_stream_user_data(nghttp2_session *, int32_t, void *)
     void *nghttp2_session_get_stream_user_data(nghttp2_session *, int32_t)

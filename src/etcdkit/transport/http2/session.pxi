@@ -445,6 +445,7 @@ cdef class Session:
             # This returns the bytes that are consumed already.
             nghttp2_session_consume_stream(self.h2, call.id, 0)
             call.ask_window()
+            call.tolerate_late_frame()
 
     # ---- streams
 

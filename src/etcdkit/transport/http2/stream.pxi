@@ -123,7 +123,6 @@ cdef class Stream:
                 if self.prefix_have == 0:
                     continue  # an empty message: it is complete already
                 if size == 0:
-                    self.ask_window()
                     return 0
             part = min(size, self.partial_need - self.partial_have)
             if part == self.partial_need:
@@ -160,7 +159,6 @@ cdef class Stream:
             room = min(self.partial_need, max(wanted, <size_t>self.session.stream_window_bytes))
             self.partial = PyBytes_New(NULL, room)
             self.partial_room = room
-            self.ask_window()
         if wanted > self.partial_room:
             # A message with a grant gets its whole buffer at once (4 MiB at most, then doubling).
             room = max(wanted, 2 * self.partial_room)
@@ -178,8 +176,9 @@ cdef class Stream:
         if self.partial_have == self.partial_need:
             whole = <bytes>self.partial
             self.free_partial()
+            self.end_timing(True)
             return self.complete_message(whole)
-        return 0
+        return self.ask_window()
 
     cdef int complete_message(self, bytes message) except -1:
         cdef size_t size = PyBytes_GET_SIZE(message)
@@ -210,8 +209,9 @@ cdef class Stream:
         return 0
 
     cdef int ask_window(self) except -1:
-        """Claim room for a message that is too large for the stream's window."""
-        if self.has_window or self.claim is not None or 2 * (self.partial_need + 5) <= <size_t>self.session.stream_window_bytes:
+        """Claim room for a message that has filled half of the stream's window. Announcing a size gets no grant."""
+        cdef size_t size = self.partial_need if self.session.accounts is None else self.partial_have
+        if self.has_window or self.claim is not None or 2 * (size + 5) < <size_t>self.session.stream_window_bytes:
             return 0
         if self.maybe_claim(self.partial_need):
             self.open_window()
@@ -223,7 +223,10 @@ cdef class Stream:
             return True
         if self.claim is None or self.claim.size < REQUEST_COPIES * size:
             self.release_claim()
-            self.claim = self.session.accounts.uploads.claim(REQUEST_COPIES * size, self.on_granted)
+            account = self.session.accounts.uploads
+            if self.session.endpoint.budget.lacks_token(self.header_list or ()) and self.peer_common_name() is None:
+                account = self.session.accounts.anonymous
+            self.claim = account.claim(REQUEST_COPIES * size, self.on_granted)
         return self.claim.is_granted
 
     def on_granted(self):
@@ -237,6 +240,7 @@ cdef class Stream:
         cdef nghttp2_session *h2 = self.session.h2
         cdef int64_t missing, window
         self.has_window = True
+        self.begin_timing(self.partial_need)
         self.count_input(-<ssize_t>self.partial_have)
         # Until the peer acknowledges our SETTINGS, the stream counts from HTTP/2's initial window, and shrinks by the difference
         # afterwards: the grant must be enough then, too. This also covers a negative window, which nghttp2 reports as 0.
@@ -247,6 +251,36 @@ cdef class Stream:
         if missing > 0:
             window = nghttp2_session_get_stream_effective_local_window_size(h2, self.id) + missing
             nghttp2_session_set_local_window_size(h2, 0, self.id, <int32_t>min(window, <int64_t>0x7FFFFFFF))
+
+    cdef void tolerate_late_frame(self):
+        """Accept one more frame after the windows were narrowed.
+
+        Go's net/http takes a frame's bytes from the window first, and may acknowledge our SETTINGS before it sends them.
+        A unary call is not told of this room, or narrowing would save little. Other streams must be: nghttp2 returns
+        their window only when half of it is used.
+        """
+        cdef nghttp2_session *h2 = self.session.h2
+        cdef int32_t window
+        if self.remote_ended or self.has_window:
+            return
+        if self.streaming:
+            window = nghttp2_session_get_stream_effective_recv_data_length(h2, self.id) + FRAME_BYTES_MAX
+        else:
+            window = self.session.endpoint.stream_window_bytes
+        if window > nghttp2_session_get_stream_effective_local_window_size(h2, self.id):
+            self.hides_update = not self.streaming
+            nghttp2_session_set_local_window_size(h2, 0, self.id, window)
+
+    cdef void begin_timing(self, size_t size):
+        """A message can move now. A connection times one large message at a time."""
+        if size >= TIMED_BYTES_MIN and not self.session.timed_id and self.session.accounts is not None:
+            self.session.timed_id = self.id
+            self.session.timed_at = monotonic()
+
+    cdef void end_timing(self, bint is_complete):
+        if self.session.timed_id and self.session.timed_id == self.id:
+            self.session.timed_id = 0
+            self.session.accounts.set_prompt(is_complete and monotonic() < self.session.timed_at + PROMPT_SECONDS_MAX)
 
     cdef void release_claim(self):
         if self.claim is not None:
@@ -305,7 +339,7 @@ cdef class Stream:
     def progress(self):
         """See `flow.stalls.Holder`. A stream that only waits for its turn on a slow link has that of its connection."""
         if self.has_window:
-            return self.session.uploaded_bytes
+            return self.session.uploaded_bytes // PROGRESS_BYTES
         if not self.gone and nghttp2_session_get_stream_remote_window_size(self.session.h2, self.id) > 0:
             return self.sent_bytes + self.session.data_frames
         return self.sent_bytes
@@ -409,6 +443,7 @@ cdef class Stream:
         self.finishing = True
         if self.watched:
             self.session.endpoint.forget_deadline(self)
+        self.begin_timing(size)
         self.queue_message(message)
         self.count_end(0)
         if not self.started:

@@ -176,7 +176,7 @@ def test_logins_of_a_client_that_left_are_dropped(compared):
 
 
 def test_a_full_queue_refuses_only_the_flood_and_lets_it_retry(compared, monkeypatch):
-    monkeypatch.setattr(password_queue, "WAITING_BYTES_MAX", 20 * password_queue.REQUEST_BYTES)
+    monkeypatch.setattr(password_queue, "WAITING_LOGIN_BYTES", 20 * password_queue.REQUEST_BYTES)
 
     async def work(passwords):
         flood = [log_in(passwords, number, "flood") for number in (*range(50), 0)]

@@ -5,8 +5,16 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Generator
 
+import pytest
+
 from etcdkit.base.errors import Canceled, Compacted
-from etcdkit.server.requests.sliced_reads import CANCELLED_AT_ONCE_MAX, READS_AT_ONCE_MAX, LargeRead, SlicedReads
+from etcdkit.server.requests.sliced_reads import (
+    CANCELLED_AT_ONCE_MAX,
+    READS_AT_ONCE_MAX,
+    SHORT_SLICES_MAX,
+    LargeRead,
+    SlicedReads,
+)
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.counters import Counters
@@ -25,16 +33,16 @@ class Turns:
         self.budget = Budget(128 * MIB, self.waiting.append)
         self.counters = Counters()
         self.reads = SlicedReads(
-            self.waiting.append,
+            lambda kind, step: self.waiting.append(step),
             lambda call_id, result: self.delivered.append((call_id, result)),
             lambda call_id: call_id in self.gone,
             self.counters,
         )
 
-    def start(self, call_id: int, slices: int, *, size: int = 1, slice_bytes: int = 0) -> None:
+    def start(self, call_id: int, slices: int, *, size: int = 1, cost: int = 1, slice_bytes: int = 0) -> None:
         accounts = self.budget.open_accounts("")
         self.reads.start(
-            LargeRead(call_id, accounts, lambda: self.steps(call_id, slices, slice_bytes), size=size, cost=size)
+            LargeRead(call_id, accounts, lambda: self.steps(call_id, slices, slice_bytes), size=size, cost=cost)
         )
 
     def steps(self, call_id: int, slices: int, slice_bytes: int) -> Generator[None, None, Answer]:
@@ -191,8 +199,29 @@ def test_reads_without_room_leave_their_places_to_others() -> None:
     assert turns.call_ids()[2:] == list(range(1, 10)) and not in_use(turns.budget)
 
 
+@pytest.mark.parametrize("cost", [1, 100 * MIB], ids=["underestimated", "known"])
+def test_a_short_read_does_not_wait_for_the_places_of_long_ones(cost):
+    turns = Turns()
+    for call_id in range(1, 2 * READS_AT_ONCE_MAX):
+        turns.start(call_id, 20 * SHORT_SLICES_MAX, cost=cost)
+    turns.start(0, 6, cost=3 * MIB)
+    turns.turn_until_quiet()
+
+    assert turns.call_ids()[0] == 0 and len(turns.delivered) == 2 * READS_AT_ONCE_MAX
+
+
+def test_an_overestimated_read_needs_room_only_for_what_it_builds():
+    turns = Turns()
+    fill(turns.budget, "lists")
+    turns.start(1, 2, size=0, cost=50 * MIB, slice_bytes=300_000)
+    turns.turn_until_quiet()
+
+    assert turns.call_ids() == [1]
+
+
 def test_reads_that_are_far_larger_than_expected_end_one_after_the_other() -> None:
     turns = Turns()
+    turns.budget.reserve.limit_bytes = 0
     for call_id in range(1, 7):
         turns.start(call_id, 200, slice_bytes=MIB)
     peak = 0

@@ -16,7 +16,7 @@ def test_a_burst_is_proposed_in_parts_and_in_order(tmp_path):
     async def scenario():
         async with open_clients(tmp_path, memory_budget_bytes=16 * MIB) as clients:
             call_ids = [clients.put(b"k", bytes(100_000)) for _ in range(40)]
-            assert clients.service.proposals_pending == 6
+            assert clients.service.proposals_pending == 7
             clients.cancelled.add(call_ids.pop(20))
 
             assert [(await clients.answer(call_id)).revision for call_id in call_ids] == list(range(2, 41))

@@ -26,7 +26,8 @@ def in_use(budget):
 
 
 def fill(budget, kind):
-    """Let other connections hold a whole pool. Return a function that releases it."""
-    accounts = [getattr(budget.open_accounts("10.0.0.9:1"), kind) for _ in range(4)]
-    claims = [account.take(account.pool.limit_bytes // 4) for account in accounts]
+    """Let other connections hold a whole pool, and all that it may borrow. Return a function that releases it."""
+    pool, claims = getattr(budget, kind), []
+    while (missing := pool.open_bytes + pool.limit_bytes // 2 + pool.excess_bytes) > 0:
+        claims.append(getattr(budget.open_accounts("10.0.0.9:1"), kind).take(min(missing, pool.limit_bytes // 4)))
     return lambda: [claim.release() for claim in claims]

@@ -12,7 +12,7 @@ from tests.unit.transport.flow.by_hand import KIB, MIB, ByHand, fill, in_use
 
 @pytest.fixture
 def hand():
-    """Its pool of lists has 48 MiB."""
+    """Its pool of lists has 40 MiB, and may borrow 117 more."""
     return ByHand(128 * MIB)
 
 
@@ -31,15 +31,73 @@ def test_a_claim_above_the_budget_runs_alone_but_smaller_ones_of_others_pass(han
     assert second.is_granted
 
 
-@pytest.mark.parametrize("size", [100 * KIB, MIB, 5 * MIB, 20 * MIB])
-@pytest.mark.parametrize("connections", [1, 10, 1000])
-def test_a_flood_leaves_room_for_a_smaller_claim(hand, size, connections):
-    accounts = [lists(hand) for _ in range(connections)]
-    for number in range(1000):
+def flood(hand, kind, size, connections=1000):
+    """Claim more than the member has, and keep it. Return the accounts."""
+    accounts = [getattr(hand.budget.open_accounts("a:1"), kind) for _ in range(connections)]
+    for number in range(200 * MIB // size):
         accounts[number % connections].claim(size, list)
+    assert accounts[0].pool.waiting_count
+    return accounts
 
-    assert 24 * MIB < hand.budget.lists.used_bytes <= 48 * MIB
-    assert lists(hand).try_claim(size // 5)
+
+def test_nothing_waits_for_slow_clients_while_the_reserve_has_room(hand):
+    claims = [lists(hand).claim(40 * MIB, list) for _ in range(4)]
+    assert [claim.is_granted for claim in claims] == [True, True, True, False]
+
+
+@pytest.mark.parametrize("size", [100 * KIB, MIB, 5 * MIB, 20 * MIB])
+@pytest.mark.parametrize("connections", [1, 10, 50])
+def test_a_flood_leaves_room_for_smaller_claims_however_many_pass(hand, size, connections):
+    accounts = flood(hand, "lists", size, connections)
+
+    for _ in range(6 * OVERTAKEN_TIMES):
+        for account in (lists(hand), accounts[0]):
+            account.try_claim(size // 5).release()
+            hand.serve()
+
+    assert hand.budget.lists.used_bytes <= 158 * MIB + size
+
+
+def test_floods_of_all_kinds_share_the_reserve_and_return_it(hand):
+    release = fill(hand.budget, "lists")
+    for kind in ("uploads", "responses", "streams"):
+        flood(hand, kind, MIB)
+    before = hand.budget.uploads.used_bytes
+    assert before > 2 * hand.budget.uploads.limit_bytes and hand.budget.reserve.spare_bytes >= 0
+
+    release()
+    hand.serve()
+
+    assert hand.budget.uploads.used_bytes > before + 40 * MIB and hand.budget.reserve.spare_bytes >= 0
+
+
+def test_prompt_clients_pass_a_flood_of_their_size_one_at_a_time(hand):
+    flood(hand, "lists", 3 * MIB)
+    first, second = lists(hand), lists(hand)
+    first.is_prompt = second.is_prompt = True
+    claims = [account.claim(3 * MIB, list) for account in (first, second)]
+    assert [claim.is_granted for claim in claims] == [True, False]
+
+    claims[0].release()
+    hand.serve()
+
+    assert claims[1].is_granted
+
+
+def test_the_conflicts_of_an_api_server_fit_and_then_only_small_claims(hand):
+    account, size = hand.budget.common.responses, 3 * MIB // 2
+    while not account.pool.maybe_shed(account, size):
+        account.add(size)
+
+    assert 200 * size <= account.used_bytes <= 320 * MIB
+    assert [bool(lists(hand).try_claim(mib * MIB)) for mib in (3, 3, 10)] == [True, True, False]
+
+
+def test_a_large_key_index_ends_lending_but_no_call(hand):
+    hand.budget.reserve.index_bytes = 1000 * MIB
+    flood(hand, "lists", MIB)
+
+    assert 20 * MIB < hand.budget.lists.used_bytes <= 40 * MIB and not hand.budget.reserve.is_exhausted
 
 
 def test_each_connection_has_a_minimum_of_a_full_pool(hand):
@@ -75,7 +133,7 @@ def test_a_small_claim_does_not_wait_for_all_large_ones_of_its_connection(hand):
 
 
 def test_endless_smaller_claims_do_not_starve_a_large_one(hand):
-    running = [lists(hand).try_claim(MIB) for _ in range(40)]
+    running = [lists(hand).try_claim(MIB) for _ in range(140)]
     large = lists(hand).claim(30 * MIB, list)
 
     for _ in range(30 * OVERTAKEN_TIMES):
@@ -107,6 +165,9 @@ def test_the_largest_client_is_the_sum_of_its_connections(hand):
     assert hand.budget.rank_clients() == [("10.0.0.1", 20 * MIB), ("10.0.0.2", 15 * MIB)]
 
 
+SLOW_STEPS = 40
+
+
 class ModelCall:
     """Claims from the pools in their order, and keeps all until it ends."""
 
@@ -115,6 +176,7 @@ class ModelCall:
         self.wanted = [(getattr(accounts, kind), int(2 ** rng.uniform(10, 25))) for kind in kinds]
         self.claims = []
         self.began = began
+        self.steps_left = SLOW_STEPS if rng.random() < 0.1 else 0  # for which its client keeps the grants
         self.go_on()
 
     def go_on(self):
@@ -126,26 +188,46 @@ class ModelCall:
         return not self.wanted and all(claim.is_granted for claim in self.claims)
 
 
+def check_model(budget, claims):
+    total_bytes = 0
+    for pool in budget.pools:
+        own = [claim for claim in claims if claim.account.pool is pool]
+        sizes = [claim.size for claim in own if claim.is_granted]
+        assert pool.used_bytes == sum(sizes)
+        total_bytes += sum(sizes) - max(sizes, default=0)
+    assert total_bytes <= budget.total_bytes + budget.reserve.limit_bytes
+    if sum(pool.debt_bytes for pool in budget.pools) < 4 * MIB:
+        waiting = [it.size for it in claims if it.is_waiting and it.account.pool is not budget.proposals]
+        assert min(waiting, default=MIB) >= MIB, "a wait with memory to spare"
+
+
 @pytest.mark.parametrize("seed", range(10))
 def test_model_calls_neither_deadlock_nor_starve_nor_exceed_the_bound(seed):
     """Each call that ends is replaced, so the load never lets up. Some claims are twice the budget."""
     rng, hand = random.Random(seed), ByHand(16 * MIB)
     connections = [hand.budget.open_accounts(f"a:{number}") for number in range(rng.choice([1, 3, 20]))]
     calls = [ModelCall(rng, rng.choice(connections), 0) for _ in range(20)]
-    for step in range(1020):
+    for accounts in connections[1::2]:
+        accounts.set_prompt(True)
+    step = 0
+    while calls:
+        step += 1
         hand.serve()
         running = [call for call in calls if call.is_running()]
         assert running, "deadlock"
-        assert step - calls[0].began < 500, "starvation"
-        for pool in hand.budget.pools:
-            sizes = [it.size for call in calls for it in call.claims if it.is_granted and it.account.pool is pool]
-            assert pool.used_bytes == sum(sizes)
-            assert sum(sizes) - max(sizes, default=0) <= pool.limit_bytes + len(connections) * pool.minimum_bytes
-        ended = calls[-1] if rng.random() < 0.05 else rng.choice(running)  # a client may cancel
+        assert step - calls[0].began < 500 + 10 * SLOW_STEPS, "starvation"
+        check_model(hand.budget, [claim for call in calls for claim in call.claims])
+        for call in running:
+            call.steps_left -= 1
+        done = [call for call in running if call.steps_left < 0]
+        if not done:
+            continue
+        ended = calls[-1] if rng.random() < 0.05 else rng.choice(done)  # a client may cancel
         calls.remove(ended)
         for claim in ended.claims:
             claim.release()
-        if step < 1000:
+        if step < 1500:
             calls.append(ModelCall(rng, rng.choice(connections), step))
 
-    assert not in_use(hand.budget)
+    hand.serve()
+    assert not in_use(hand.budget) and not any(pool.debt_bytes or pool.excess_bytes for pool in hand.budget.pools)

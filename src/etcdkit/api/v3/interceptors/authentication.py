@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import hashlib
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from etcdkit.base.log import log_warn
 from etcdkit.state.auth import AuthStore
@@ -47,6 +47,15 @@ class Authenticator:
         """Return the call's user; None for an unknown token, or one that is not applied here yet (pending_index)."""
         token = token_of(call)
         return self._by_certificate(call) if token is None else self._auth.find_token(token)
+
+    def lacks_token(self, headers: Iterable[tuple[bytes, bytes]]) -> bool:
+        """Return whether authentication is on, and the head of a gRPC or HTTP request has no valid token."""
+        if not self._auth.is_enabled:
+            return False
+        for name, value in headers:
+            if name.removeprefix(b"grpc-metadata-") in (b"token", b"authorization"):
+                return self._auth.find_token(value.removeprefix(b"Bearer ")) is None
+        return True
 
     def refuse_token(self, call: Call) -> AuthInfo:
         """Log that a call's token is invalid, and return the value for such calls."""
