@@ -6,7 +6,7 @@
 Back-pressure: if a call accepts no more data, its stream is blocked in the watchable store, which then makes no events
 for it, and its requests are not read. `on_drain` ends both; the store then syncs the stream, a limited step per turn of
 the event loop. New events are made once for all streams, so they do not wait for the memory budget. Older ones are
-made for each stream: while the budget is tight, a stream that is far behind is blocked until it has a grant.
+made for each stream, and need room in the budget, unless the stream was up to date a moment ago.
 
 A new watch of a client that is above its limits is tried again later, and the call's next requests wait behind it.
 Clients take a cancellation as final, and they open all their watches at once after a restart.
@@ -34,7 +34,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH
 from etcdkit.state.watch.response import Item
 from etcdkit.state.watch.watchable_store import WatchableStore
-from etcdkit.transport.flow.budget import MINIMUM_BYTES, Budget
+from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.pool import Account
 from etcdkit.transport.grpc.call import Call
 
@@ -45,8 +45,6 @@ DELAY_SECONDS_STEP: Final = 0.25
 DELAY_SECONDS_MAX: Final = 4.0
 # A grant that was not used up in so many steps goes to the next stream.
 GRANTED_STEPS_MAX: Final = 100
-# So many bytes of older events need no grant: the waiter for a lock must not queue behind watches that hang.
-RATION_BYTES: Final = MINIMUM_BYTES // 2
 
 
 class Scheduler(Protocol):
@@ -91,10 +89,10 @@ class WatchApi:
         self._permission = permission or AllWatchesPermitted()
         self._calls: dict[int, WatchCall] = {}  # by the store's stream id
         self._budget = budget
-        self._active: dict[WatchCall, None] = {}  # those that are not blocked
         self._granted: dict[WatchCall, int] = {}  # with the steps that are left
         self._is_step_due = False
         self._backlog = Account(budget.streams, "")
+        watches.limit_memory(self._has_room)
 
     def open(self, call: Call) -> WatchCall:
         """Open a watch call; the StreamMethod of Watch."""
@@ -104,7 +102,6 @@ class WatchApi:
         call.start()
         stream_id = self._watches.open_stream()
         handler = self._calls[stream_id] = WatchCall(self, call, stream_id, requires_leader=requires_leader)
-        self._active[handler] = None
         return handler
 
     # -- called by the member
@@ -166,15 +163,13 @@ class WatchApi:
         if handler.stream_id in self._calls:
             if not handler.delays:
                 handler.call.resume_reading()
-            if not handler.is_paused:
-                self._unblock(handler)
+            self._watches.unblock(handler.stream_id)
             self.flush()
 
     def closed(self, handler: WatchCall) -> None:
         """The call is over: remove its watchers. Also called, without effect, for a call that was ended here."""
         if self._calls.pop(handler.stream_id, None) is not None:
             self._watches.close_stream(handler.stream_id)
-            self._active.pop(handler, None)
             self._release(handler)
             self._charge_backlog()
 
@@ -197,8 +192,9 @@ class WatchApi:
                 self._fail(handler, INTERNAL, unexpected(error).text)
                 continue
             if handler.is_full:
-                self._release(handler)
-                self._block(handler)
+                if not handler.is_paused:
+                    self._release(handler)
+                watches.block(stream_id)
                 handler.call.pause_reading()
         self._charge_backlog()
         if watches.has_work:
@@ -214,8 +210,6 @@ class WatchApi:
 
     def _step(self) -> None:
         self._is_step_due = False
-        if self._budget.streams.is_tight:
-            self._claim_room()
         self._watches.sync_step()
         self.flush()
         for handler, steps in list(self._granted.items()):
@@ -223,25 +217,30 @@ class WatchApi:
             if steps == 1 or not self._watches.has_work or self._watches.is_synced(handler.stream_id):
                 self._release(handler)
 
-    def _claim_room(self) -> None:
-        """Let each stream that is behind claim room for one step's events."""
-        is_synced = self._watches.is_synced
-        for handler in [it for it in self._active if it.claim is None and not is_synced(it.stream_id)]:
+    def _has_room(self, stream_id: int, size_bytes: int, is_recent: bool) -> bool:
+        """Return whether a stream may get older events now. If not, it waits for a grant."""
+        if is_recent and not self._budget.streams.is_exhausted:
+            return True
+        handler = self._calls[stream_id]
+        if handler.is_next:  # even if its grant has expired: a large revision takes many steps
+            handler.is_next = False
+            return True
+        if handler.claim is None:
             account = (handler.call.accounts or self._budget.common).streams
-            if account.allows(RATION_BYTES) and self._watches.maybe_ration(handler.stream_id, RATION_BYTES):
-                continue
-            handler.claim = account.claim(OUTBOX_BYTES_HIGH, partial(self._on_granted, handler))
+            if account.allows(size_bytes):
+                return True
+            handler.claim = account.claim(max(size_bytes, OUTBOX_BYTES_HIGH), partial(self._on_granted, handler))
             if handler.claim.is_granted:
                 self._granted[handler] = GRANTED_STEPS_MAX
-            else:
-                self._block(handler)
+        return handler.claim.is_granted
 
     def _on_granted(self, handler: WatchCall) -> None:
         if handler.call.closed:  # when thousands of calls end at once, `on_close` comes many turns later
             self.closed(handler)
             return
         self._granted[handler] = GRANTED_STEPS_MAX
-        self._unblock(handler)
+        handler.is_next = True
+        self._watches.resume(handler.stream_id)
         self._step_soon()
 
     def _release(self, handler: WatchCall) -> None:
@@ -249,11 +248,3 @@ class WatchApi:
             handler.claim.release()
             handler.claim = None
             self._granted.pop(handler, None)
-
-    def _block(self, handler: WatchCall) -> None:
-        self._watches.block(handler.stream_id)
-        self._active.pop(handler, None)
-
-    def _unblock(self, handler: WatchCall) -> None:
-        self._watches.unblock(handler.stream_id)
-        self._active[handler] = None

@@ -2,7 +2,7 @@
 
 active    events are sent as they happen
 full      the client has not read the data of this call: no events are made for it until `on_drain`
-paused    it needs older events, and waits for room in the memory budget
+paused    its older events wait for room in the memory budget
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class CallOwner(Protocol):
 class WatchCall:
     """One call of Watch: the transport's StreamHandler."""
 
-    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "claim", "delays", "_owner")
+    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "claim", "is_next", "delays", "_owner")
 
     def __init__(self, owner: CallOwner, call: Call, stream_id: int, *, requires_leader: bool) -> None:
         self._owner = owner
@@ -39,6 +39,7 @@ class WatchCall:
         self.requires_leader = requires_leader
         self.is_full = False
         self.claim: Claim | None = None  # for older events
+        self.is_next = False  # it has waited for a grant, and has not used it yet
         self.delays = 0  # how often the request that waits for the limits was tried; 0: none waits
 
     @property

@@ -18,7 +18,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from etcdkit.state.mvcc.change import Change
-from etcdkit.state.watch.event import PREV_KV, ChangeSource, Unit, WatchEvent, encode_units, load_previous
+from etcdkit.state.watch.event import PREV_KV, PreviousValues, Unit, WatchEvent, encode_units, load_previous
 from etcdkit.state.watch.large_revision import LargeRevision
 from etcdkit.state.watch.response import Fanout, Item, encode_header
 from etcdkit.state.watch.watcher import Bucket, Stream, Watcher
@@ -43,7 +43,7 @@ class Delivery:
     def __init__(
         self,
         index: WatcherGroup,
-        source: ChangeSource,
+        source: PreviousValues,
         *,
         cluster_id: int,
         member_id: int,
@@ -239,9 +239,6 @@ class Delivery:
         run = (watcher.id_field,)
         for unit, head in self._with_headers(units, last):
             if stream.outbox_bytes >= OUTBOX_BYTES_HIGH:
-                return unit
-            if 0 < stream.ration_bytes < stream.outbox_bytes + unit.size:
-                stream.needs_more = True
                 return unit
             watcher.had_events = True
             for tail in unit.pieces:

@@ -74,6 +74,11 @@ class ChangeSource(Protocol):
         """Return the encoded KeyValue of `key` at `revision`; None if it did not exist then, or was compacted."""
 
 
+class PreviousValues(Protocol):
+    def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
+        """See `ChangeSource`."""
+
+
 class WatchEvent:
     """A change as watchers receive it. It is encoded at its first use."""
 
@@ -94,7 +99,7 @@ class WatchEvent:
             data = self._plain = self.change.encode_event(None)
         return data
 
-    def encode_with_previous(self, source: ChangeSource) -> Content:
+    def encode_with_previous(self, source: PreviousValues) -> Content:
         data = self._with_previous
         if data is None:
             previous = source.get_kv_at(self.change.key, self.revision - 1)
@@ -145,7 +150,7 @@ class UnitBuilder:
         return Unit([*self._fragments, self._rest.getvalue()], first_revision, self._event_count)
 
 
-def load_previous(events: list[WatchEvent], bits: int, source: ChangeSource, enough_bytes: int) -> tuple[int, int]:
+def load_previous(events: list[WatchEvent], bits: int, source: PreviousValues, enough_bytes: int) -> tuple[int, int]:
     """Load previous values, up to the end of the revision in which they reach `enough_bytes`.
 
     A deletion of a few bytes can have a large one. Return the number of events, and the bytes that were newly loaded.
@@ -161,7 +166,7 @@ def load_previous(events: list[WatchEvent], bits: int, source: ChangeSource, eno
     return len(events), size - known_bytes
 
 
-def encode_units(events: list[WatchEvent], bits: int, source: ChangeSource, fragment_bytes_max: int) -> list[Unit]:
+def encode_units(events: list[WatchEvent], bits: int, source: PreviousValues, fragment_bytes_max: int) -> list[Unit]:
     """Return `events`, which are in order and not empty, as units for a watcher with the options `bits`."""
     if len(events) == 1:
         event = events[0]

@@ -13,7 +13,7 @@ from collections.abc import Hashable, Iterator
 from typing import Final
 
 from etcdkit.state.mvcc.answer import SLICE_BYTES, Content, size_of
-from etcdkit.state.watch.event import PREV_KV, ChangeSource, Unit, UnitBuilder, WatchEvent
+from etcdkit.state.watch.event import PREV_KV, PreviousValues, Unit, UnitBuilder, WatchEvent
 
 # Events that are encoded between two yields: about 2 ms with their previous values. Fewer if they are large.
 STEP_EVENTS: Final = 250
@@ -22,7 +22,7 @@ STEP_EVENTS: Final = 250
 class LargeRevision:
     """The responses for one revision, by group."""
 
-    def __init__(self, revision: int, source: ChangeSource, *, fragment_bytes_max: int, bytes_max: int) -> None:
+    def __init__(self, revision: int, source: PreviousValues, *, fragment_bytes_max: int, bytes_max: int) -> None:
         self.revision = revision
         self.postponed: set[Hashable] = set()
         self._source = source

@@ -10,6 +10,9 @@ watcher that is furthest behind. So it reaches the others, and from then on they
 
 A large revision is a job of many steps. Its streams or watchers are in no queue meanwhile.
 
+Older events are made for each stream, so a step first asks `has_room`. If refused, the stream is paused: what was
+refused is in no queue until `resume`.
+
 Nothing is read above `Delivery.revision`: newer changes come with the next notify.
 
 Upstream: watchableStore.syncWatchers, syncVictimsLoop (512 watchers and 1,000 revisions a round).
@@ -18,7 +21,7 @@ Upstream: watchableStore.syncWatchers, syncVictimsLoop (512 watchers and 1,000 r
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 from typing import Final
@@ -29,26 +32,42 @@ from etcdkit.state.watch.backlog import Backlog
 from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
 from etcdkit.state.watch.event import PREV_KV, ChangeSource, Unit, WatchEvent, load_previous
+from etcdkit.state.watch.history_reader import HistoryReader
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
 from etcdkit.state.watch.watcher import ATTACHED, GONE, UNSYNCED, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
 
-# Upstream's numbers for one round.
+# Upstream's number for one round.
 SYNC_WATCHERS_MAX: Final = 512
-SYNC_REVISIONS_MAX: Final = 1000
 # The most that one step puts into all outboxes together, so that it takes milliseconds.
 STEP_BYTES_MAX: Final = 16 << 20
-# One read of history ends here, after a whole revision. With less, watchers at different revisions rarely share a read.
-READ_BYTES_MAX: Final = 4 << 20
-READ_CHANGES_MAX: Final = 1000
 # Changes are delivered in parts of at least this size, even if a stream has thousands of watchers.
 PART_BYTES_MIN: Final = 4096
+# A client that takes less, about a second, reads at once. In ticks, so that a pause of the member does not count.
+MOMENT_TICKS: Final = 10
+
+# Arguments: a stream's id; the bytes that its outbox would have; whether it was up to date a moment ago.
+HasRoom = Callable[[int, int, bool], bool]
+
+
+def always_has_room(stream_id: int, size_bytes: int, is_recent: bool) -> bool:
+    return True
+
+
+def part_bytes(room_bytes: int, watcher_count: int) -> int:
+    """Return the bytes of changes to deliver at once: fewer if a stream has many watchers, as each may get a copy."""
+    return max(room_bytes // max(watcher_count, 1), PART_BYTES_MIN)
 
 
 class UnsyncedWatchers:
     """The queues of slow streams and unsynced watchers."""
 
-    def __init__(self, index: WatcherGroup, delivery: Delivery, source: ChangeSource, backlog: Backlog) -> None:
+    def __init__(
+        self, index: WatcherGroup, delivery: Delivery, source: ChangeSource, backlog: Backlog, history: HistoryReader
+    ) -> None:
+        self.has_room: HasRoom = always_has_room
+        self._history = history
+        self._ticks = 0
         self._index = index
         self._delivery = delivery
         self._source = source
@@ -60,7 +79,6 @@ class UnsyncedWatchers:
         self._jobs: deque[Iterator[None]] = deque()
         self._prefers_oldest = False
         self.unsent_revisions = 0
-        self.widest = 1  # the largest number of watchers on one stream, now or recently
         self.compacted_count = 0  # watchers canceled by compaction since the last sync_step
 
     @property
@@ -71,10 +89,9 @@ class UnsyncedWatchers:
     def slow_count(self) -> int:
         return self._slow_count
 
-    @property
-    def part_bytes_max(self) -> int:
-        """The bytes of changes to deliver at once: fewer if a stream has many watchers, because each gets a copy."""
-        return max(OUTBOX_BYTES_MAX // self.widest, PART_BYTES_MIN)
+    def tick(self) -> None:
+        self._ticks += 1
+        self._history.forget()
 
     # -- entering and leaving
 
@@ -100,6 +117,7 @@ class UnsyncedWatchers:
         if not stream.is_slow:
             stream.is_slow = True
             stream.cursor = cursor
+            stream.blocked_ticks = 0
             self._slow_count += 1
             if not self._backlog.is_recording:
                 self._backlog.start(cursor)
@@ -108,10 +126,19 @@ class UnsyncedWatchers:
 
     def block(self, stream: Stream) -> None:
         stream.is_blocked = True
+        stream.blocked_at_tick = self._ticks
         self.lag(stream, self._delivery.revision + 1, ())
 
     def unblock(self, stream: Stream) -> None:
         stream.is_blocked = False
+        ticks = self._ticks - stream.blocked_at_tick
+        stream.blocked_ticks += ticks
+        stream.reads_slowly = ticks >= MOMENT_TICKS
+        self._enqueue(stream)
+        self._requeue_waiting(stream)
+
+    def resume(self, stream: Stream) -> None:
+        stream.is_paused = False
         self._enqueue(stream)
         self._requeue_waiting(stream)
 
@@ -124,6 +151,7 @@ class UnsyncedWatchers:
     def start_over(self, streams: Sequence[Stream]) -> None:
         """The store was replaced: forget all positions. Only streams with a blocked transport stay slow."""
         self._backlog.stop()
+        self._history.forget()
         self._streams.clear()
         self._watchers.clear()
         self._jobs.clear()
@@ -150,6 +178,13 @@ class UnsyncedWatchers:
     def _requeue_waiting(self, stream: Stream) -> None:
         waiting, stream.waiting = stream.waiting, []
         self._watchers.extend(waiting)
+
+    def _maybe_admit(self, stream: Stream, size_bytes: int, is_recent: bool) -> bool:
+        """Return whether there is memory for so many bytes of older events. If not, pause the stream."""
+        if self.has_room(stream.stream_id, stream.outbox_bytes + size_bytes, is_recent):
+            return True
+        stream.is_paused = True
+        return False
 
     # -- large revisions
 
@@ -199,7 +234,7 @@ class UnsyncedWatchers:
             for watcher in members:
                 group = (watcher.key, watcher.range_end, watcher.bits)
                 if watcher.state == UNSYNCED and not watcher.stream.is_blocked and group not in large.postponed:
-                    if self._delivery.send_to(watcher, large.units(group), revision) is None:
+                    if self._send_to(watcher, large.units(group), revision) is None:
                         watcher.cursor = revision + 1
         self._watchers.extend(members)
 
@@ -231,18 +266,43 @@ class UnsyncedWatchers:
                 self._make_level(stream)
             return
         if self._source.is_large_revision(cursor):
+            batch = self._admit_streams(batch, OUTBOX_BYTES_MAX)
             for stream in batch:
                 stream.is_queued = True
-            self._jobs.append(self._streams_job(batch, cursor))
+            if batch:
+                self._jobs.append(self._streams_job(batch, cursor))
             return
-        changes, last = self._read(cursor, self.part_bytes_max)
-        self._delivery.deliver(changes, batch)
+        changes, last = self._history.read(cursor, self._delivery.revision)
+        batch = self._admit_streams(batch, sum([len(change.kv_bytes) for change in changes]))
+        if not batch:
+            return
+        count = self._deliver_parts(changes, batch)
         for stream in batch:
-            stream.cursor = last + 1
-            if last == self._delivery.revision:
+            stream.cursor = changes[count].revision if count < len(changes) else last + 1
+            if stream.cursor > self._delivery.revision:
                 self._make_level(stream)
             else:
                 self._enqueue(stream)
+
+    def _admit_streams(self, batch: dict[Stream, None], size_bytes: int) -> dict[Stream, None]:
+        return {
+            stream: None
+            for stream in batch
+            if self._maybe_admit(stream, min(size_bytes, _portion_bytes(stream)), stream.blocked_ticks < MOMENT_TICKS)
+        }
+
+    def _deliver_parts(self, changes: list[Change], batch: dict[Stream, None]) -> int:
+        """Deliver changes in parts, until a stream has most of its portion; return how many."""
+        portion_bytes = min([_portion_bytes(stream) for stream in batch])
+        bytes_max = part_bytes(portion_bytes, max([len(stream.watchers) for stream in batch]))
+        count = 0
+        while count < len(changes):
+            start, count = count, cut_at_revision(changes, count, bytes_max)
+            self._delivery.deliver(changes[start:count], batch)
+            sizes = [stream.outbox_bytes for stream in batch]
+            if 2 * max(sizes) > portion_bytes or sum(sizes) > STEP_BYTES_MAX:
+                break
+        return count
 
     def _cancel_attached(self, stream: Stream) -> None:
         for watcher in list(stream.watchers.values()):
@@ -270,7 +330,7 @@ class UnsyncedWatchers:
             if not members:
                 first = watcher.cursor
                 is_large = self._source.is_large_revision(first)
-                changes, last = ([], first) if is_large else self._read(first, READ_BYTES_MAX)
+                changes, last = ([], first) if is_large else self._history.read(first, self._delivery.revision)
             if first <= watcher.cursor <= last:
                 members.append(watcher)
             else:
@@ -294,6 +354,8 @@ class UnsyncedWatchers:
         elif watcher.cursor < self._source.oldest_watchable:
             stream.unsynced_count -= 1
             self._cancel_compacted(watcher)
+        elif stream.is_paused:
+            stream.waiting.append(watcher)
         elif stream.outbox_bytes >= OUTBOX_BYTES_HIGH:
             self._watchers.append(watcher)
         else:
@@ -318,7 +380,7 @@ class UnsyncedWatchers:
                 made[what] = self._encode(events, watcher.bits, last)
             units, reached = made[what]
             before = watcher.stream.outbox_bytes
-            rest = self._delivery.send_to(watcher, units, reached)
+            rest = self._send_to(watcher, units, reached)
             put_bytes += watcher.stream.outbox_bytes - before + (0 if rest is None else rest.size)
             watcher.cursor = reached + 1 if rest is None else rest.first_revision
             if watcher.cursor > self._delivery.revision:
@@ -326,10 +388,18 @@ class UnsyncedWatchers:
             else:
                 self._watchers.append(watcher)
 
+    def _send_to(self, watcher: Watcher, units: list[Unit], last: int) -> Unit | None:
+        """As `Delivery.send_to`, if there is memory."""
+        if units:
+            size_bytes = max(units[0].size, min(sum([unit.size for unit in units]), OUTBOX_BYTES_HIGH))
+            if not self._maybe_admit(watcher.stream, size_bytes, False):
+                return units[0]
+        return self._delivery.send_to(watcher, units, last)
+
     def _encode(self, events: list[WatchEvent], bits: int, last: int) -> tuple[list[Unit], int]:
         """Return units, and the last revision that they cover: below `last` if previous values fill an outbox."""
         if bits & PREV_KV:
-            count, _ = load_previous(events, bits, self._source, OUTBOX_BYTES_HIGH)
+            count, _ = load_previous(events, bits, self._history, OUTBOX_BYTES_HIGH)
             if count < len(events):
                 return self._delivery.encode(events[:count], bits), events[count].revision - 1
         return self._delivery.encode(events, bits), last
@@ -355,20 +425,7 @@ class UnsyncedWatchers:
         data = delivery.header_without_revision() + watcher.id_field + CANCELED + compacted
         delivery.put(stream, data, len(data))
 
-    # -- history
 
-    def _read(self, first: int, bytes_max: int) -> tuple[list[Change], int]:
-        """Return changes from `first` on, and the last revision that they cover."""
-        if self._backlog.holds(first):
-            last = min(first + SYNC_REVISIONS_MAX - 1, self._delivery.revision)
-            changes = self._backlog.read(first, last)
-        else:
-            end = min(first + SYNC_REVISIONS_MAX, self._delivery.revision + 1)
-            found, next_revision = self._source.changes_between(first, end, READ_CHANGES_MAX, bytes_max)
-            changes, last = list(found), next_revision - 1
-        if changes:
-            stop = cut_at_revision(changes, 0, bytes_max)
-            if stop < len(changes):
-                last = changes[stop].revision - 1
-                changes = changes[:stop]
-        return changes, last
+def _portion_bytes(stream: Stream) -> int:
+    """Return what a stream gets in one step. A slow client holds it for long; a fast one must outrun the writes."""
+    return OUTBOX_BYTES_HIGH if stream.reads_slowly else OUTBOX_BYTES_MAX

@@ -1,4 +1,4 @@
-"""The watchable store: turns changes of the store into responses for watch streams. No sockets, clocks or callbacks.
+"""The watchable store: turns changes of the store into responses for watch streams. No sockets or clocks.
 
     open_stream, create, cancel, request_progress, close_stream   requests of clients
     notify(changes)      once per applied batch: the changes above `revision`, in order
@@ -6,6 +6,7 @@
     on_compaction()      after notify, while the store is compacting: lets it remove what no watcher needs
     tick(now)            periodic progress notifications, and the end of a compaction's wait
     take_output()        what to write to each stream; the caller then calls block() and unblock()
+    limit_memory(ask)    older events need the caller's consent; after a refusal, it calls resume()
 
 etcd's guarantees for a watcher
   * Ordered, unique, reliable: events by revision, each exactly once.
@@ -33,14 +34,15 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import BACKLOG_BYTES_MAX, Backlog
 from etcdkit.state.watch.change_list import cut_at_revision, find_large_revision
-from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, Delivery
+from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
 from etcdkit.state.watch.event import FRAGMENTED, NO_DELETE, NO_PUT, PREV_KV, ChangeSource
 from etcdkit.state.watch.future import FutureWatchers
 from etcdkit.state.watch.history_hold import HistoryHold
+from etcdkit.state.watch.history_reader import HistoryReader
 from etcdkit.state.watch.progress import ProgressNotifier
 from etcdkit.state.watch.range_tree import OPEN_END
 from etcdkit.state.watch.response import CANCELED, CREATED, NO_WATCHER_FIELD, Item, encode_id_field, encode_reason
-from etcdkit.state.watch.unsynced import UnsyncedWatchers
+from etcdkit.state.watch.unsynced import HasRoom, UnsyncedWatchers, part_bytes
 from etcdkit.state.watch.watcher import ATTACHED, FUTURE, GONE, UNSYNCED, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
 
@@ -72,21 +74,22 @@ class WatchableStore:
         """`get_term` returns raft's term, for the headers of responses."""
         self._source = source
         self._index = WatcherGroup()
+        self._backlog = Backlog(backlog_bytes_max)
+        history = HistoryReader(source, self._backlog)
         self._delivery = Delivery(
             self._index,
-            source,
+            history,
             cluster_id=cluster_id,
             member_id=member_id,
             fragment_bytes_max=fragment_bytes_max,
             get_term=get_term,
         )
-        self._backlog = Backlog(backlog_bytes_max)
-        self._catch_up = UnsyncedWatchers(self._index, self._delivery, source, self._backlog)
+        self._catch_up = UnsyncedWatchers(self._index, self._delivery, source, self._backlog, history)
         self._progress = ProgressNotifier(self._delivery, interval_seconds=progress_interval_seconds, random=random)
         self._streams: dict[int, Stream] = {}
-        self._rationed: list[Stream] = []
         self._next_stream_id = 1
         self._watcher_count = 0
+        self._widest = 1  # the largest number of watchers on one stream, now or recently
         self._has_widest_gone = False
         self._future = FutureWatchers()
         self._hold = HistoryHold(source)
@@ -153,7 +156,7 @@ class WatchableStore:
             if watcher is not None:
                 self._remove(watcher)
         self._progress.forget(stream)
-        if len(stream.watchers) >= self._catch_up.widest:
+        if len(stream.watchers) >= self._widest:
             self._has_widest_gone = True
         stream.watchers = {}
         stream.waiting = []
@@ -172,15 +175,13 @@ class WatchableStore:
         if stream.is_blocked:
             self._catch_up.unblock(stream)
 
-    def maybe_ration(self, stream_id: int, size_bytes: int) -> bool:
-        """Limit the older events of a stream in the next step. Return False, and set no limit, if it needs more."""
-        stream = self._streams[stream_id]
-        if stream.is_slow or stream.needs_more:
-            stream.needs_more = False
-            return False
-        stream.ration_bytes = size_bytes
-        self._rationed.append(stream)
-        return True
+    def limit_memory(self, has_room: HasRoom) -> None:
+        """Ask before a stream gets older events. `has_room` must not call this store."""
+        self._catch_up.has_room = has_room
+
+    def resume(self, stream_id: int) -> None:
+        """There is memory now for a stream that was refused."""
+        self._catch_up.resume(self._streams[stream_id])
 
     def is_synced(self, stream_id: int) -> bool:
         """Whether all watchers of the stream are synced: it needs only new events."""
@@ -277,8 +278,6 @@ class WatchableStore:
         self._catch_up.step_streams()
         self._take_late()
         self._catch_up.step_watchers()
-        while self._rationed:
-            self._rationed.pop().ration_bytes = 0
         self._count_watchers(-self._catch_up.compacted_count)
         self._catch_up.compacted_count = 0
         self._progress.answer()
@@ -314,11 +313,12 @@ class WatchableStore:
     def tick(self, now: float) -> None:
         """Send the progress notifications that are due, and let the store remove what the watchers have received."""
         self._progress.tick(now)
+        self._catch_up.tick()
         self._hold.tick(now, self._streams.values())
         if self._has_widest_gone:
             # Here and not in `close_stream`: one connection may close ten thousand streams at once.
             self._has_widest_gone = False
-            self._catch_up.widest = max((len(stream.watchers) for stream in self._streams.values()), default=1) or 1
+            self._widest = max((len(stream.watchers) for stream in self._streams.values()), default=1) or 1
 
     def take_output(self) -> list[tuple[int, list[Item]]]:
         """Return (stream id, what to write, in order) for each stream with something to write."""
@@ -344,7 +344,7 @@ class WatchableStore:
             self._delivery.deliver(changes, None)
             self._take_late()
             return
-        bytes_max = self._catch_up.part_bytes_max
+        bytes_max = part_bytes(OUTBOX_BYTES_MAX, self._widest)
         start = 0
         while True:
             stop = cut_at_revision(changes, start, bytes_max)
@@ -368,7 +368,7 @@ class WatchableStore:
         stream = watcher.stream
         stream.watchers[watcher.watch_id] = watcher
         self._count_watchers(1)
-        self._catch_up.widest = max(self._catch_up.widest, len(stream.watchers))
+        self._widest = max(self._widest, len(stream.watchers))
         if watcher.wants_progress:
             self._progress.add(watcher)
 

@@ -67,9 +67,11 @@ class Stream:
         "next_watch_id",
         "outbox",
         "outbox_bytes",
-        "ration_bytes",
-        "needs_more",
+        "is_paused",
         "is_blocked",
+        "blocked_at_tick",
+        "blocked_ticks",
+        "reads_slowly",
         "is_slow",
         "is_queued",
         "cursor",
@@ -88,13 +90,15 @@ class Stream:
         self.next_watch_id = 0
         self.outbox: list[Item] = []
         self.outbox_bytes = 0
-        self.ration_bytes = 0  # the most that its unsynced watchers get in the next step; 0: no limit
-        self.needs_more = False  # their next response did not fit into the ration
+        self.is_paused = False  # its older events wait for memory; new ones do not
         self.is_blocked = False  # the transport is full: make no more events for it
+        self.blocked_at_tick = 0
+        self.blocked_ticks = 0  # in all, since it was last up to date
+        self.reads_slowly = False  # the last time, it was blocked for more than a moment
         self.is_slow = False  # Invariant: is_blocked implies is_slow.
         self.is_queued = False  # in the queue of slow streams
         self.cursor = 0  # Meaningful while the stream is slow.
-        # Watchers that wait until the stream is unblocked, or no longer slow.
+        # Watchers that wait until the stream is unblocked, resumed, or no longer slow.
         self.waiting: list[Watcher] = []
         self.unsynced_count = 0  # watchers FUTURE or UNSYNCED
         self.is_progress_wanted = False  # a progress request waits until all are synced

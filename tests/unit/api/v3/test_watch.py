@@ -11,14 +11,15 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.api.v3.watch import MALFORMED_TEXT, RATION_BYTES, WatchApi
+from etcdkit.api.v3.watch import MALFORMED_TEXT, WatchApi
 from etcdkit.api.v3.watch_call import WatchCall
 from etcdkit.base.errors import EtcdError, NoLeader
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.store import Store
+from etcdkit.state.watch.unsynced import MOMENT_TICKS
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.storage.backend import Backend
-from etcdkit.transport.flow.budget import Budget
+from etcdkit.transport.flow.budget import MINIMUM_BYTES, Budget
 from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod
 from etcdkit.transport.grpc.channel import Channel
 from tests.patience import PATIENCE_SECONDS
@@ -260,7 +261,7 @@ def test_the_backlog_of_a_slow_reader_is_charged_and_makes_no_stream_wait(server
 
 
 def test_with_a_full_budget_only_streams_that_are_behind_wait_and_they_miss_nothing(server: Server) -> None:
-    server.put(b"a", b"0".ljust(RATION_BYTES))
+    server.put(b"a", b"0".ljust(MINIMUM_BYTES))
     release = fill(server.budget, "streams")
     synced, behind = FakeCall(), [FakeCall() for _ in range(10)]
     for call in [synced, *behind]:
@@ -279,7 +280,7 @@ def test_with_a_full_budget_only_streams_that_are_behind_wait_and_they_miss_noth
     assert not in_use(server.budget)
 
 
-@pytest.mark.parametrize(("size", "waits"), [(0, False), (1000, False), (16_000, False), (17_000, True), (MIB, True)])
+@pytest.mark.parametrize(("size", "waits"), [(0, False), (1000, False), (32_000, False), (33_000, True), (MIB, True)])
 def test_with_a_full_budget_a_few_older_events_need_no_grant(server, size, waits):
     server.put(b"other", bytes(MIB))
     server.put(b"a", bytes(size))
@@ -295,8 +296,41 @@ def test_with_a_full_budget_a_few_older_events_need_no_grant(server, size, waits
     assert not in_use(server.budget)
 
 
+@pytest.mark.parametrize(("read_ticks", "waits"), [(MOMENT_TICKS - 1, False), (MOMENT_TICKS, True)])
+def test_with_a_full_budget_a_stream_that_drains_at_once_needs_no_grant(server, read_ticks, waits):
+    release, call = fill(server.budget, "streams"), FakeCall(room=1)
+    handler = server.open(call)
+    handler.on_message(create(key=b"a"))
+    server.put(b"a", bytes(MIB))
+    for _ in range(read_ticks):
+        server.tick(0.0)
+    handler.on_drain()
+    server.turns.run()
+    assert len(call.written) == (1 if waits else 2)
+
+    release()
+    server.turns.run()
+    assert len(call.written) == 2 and not in_use(server.budget)
+
+
+def test_a_watch_that_waits_for_memory_does_not_delay_new_events_of_its_stream(server):
+    server.put(b"old", bytes(MIB))
+    release, call = fill(server.budget, "streams"), FakeCall()
+    handler = server.open(call)
+    handler.on_message(create(key=b"new"))
+    handler.on_message(create(key=b"old", start_revision=1))
+    server.turns.run()
+    server.put(b"new")
+    handler.on_message(PROGRESS)
+    assert [response.watch_id for response in hear(call) if not response.created] == [0]
+
+    release()
+    server.turns.run()
+    assert [response.watch_id for response in hear(call)] == [1, -1]
+
+
 def test_a_call_that_was_reset_while_it_waited_gets_no_events(server):
-    server.put(b"a", bytes(RATION_BYTES))
+    server.put(b"a", bytes(MINIMUM_BYTES))
     release, call = fill(server.budget, "streams"), FakeCall()
     server.open(call).on_message(create(key=b"a", start_revision=1))
     server.turns.run()
@@ -310,7 +344,7 @@ def test_a_call_that_was_reset_while_it_waited_gets_no_events(server):
 
 
 def test_a_paused_call_can_cancel_a_watch_and_leaves_nothing_when_it_ends(server: Server) -> None:
-    server.put(b"a", bytes(RATION_BYTES))
+    server.put(b"a", bytes(MINIMUM_BYTES))
     fill(server.budget, "streams")
     call = FakeCall()
     handler = server.open(call)

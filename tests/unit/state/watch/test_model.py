@@ -55,6 +55,21 @@ class Model:
         self.counts: dict[int, int] = {}  # watches ever made, by stream
         self.blocked: set[int] = set()
         self.bookmarks = 0
+        self.has_memory = True
+        self.paused: set[int] = set()
+        self.harness.watches.limit_memory(self._has_room)
+
+    def _has_room(self, stream: int, size_bytes: int, is_recent: bool) -> bool:
+        if not self.has_memory and size_bytes > LARGE:
+            self.paused.add(stream)
+            return False
+        return True
+
+    def memory(self, has_memory: bool) -> None:
+        self.has_memory = has_memory
+        for stream in sorted(self.paused.intersection(self.watches)):
+            self.harness.watches.resume(stream)
+        self.paused.clear()
 
     def run(self, operation: tuple[Any, ...]) -> None:
         getattr(self, operation[0])(*operation[1:])
@@ -157,6 +172,7 @@ class Model:
         for stream in sorted(self.blocked):
             self.harness.watches.unblock(stream)
         self.blocked.clear()
+        self.memory(True)
         self.notify()
         self.take([])
         for _ in range(5_000):
@@ -258,6 +274,7 @@ operations = st.one_of(
     st.just(("step",)),
     st.just(("open",)),
     st.just(("restore",)),
+    st.tuples(st.just("memory"), st.booleans()),
     st.tuples(st.just("flood"), st.integers(3, 6)),
     st.tuples(st.just("take"), st.lists(streams, max_size=2)),
     st.tuples(st.just("take"), st.lists(streams, max_size=2)),
@@ -294,6 +311,7 @@ WEIGHTS = {
     "close": 1,
     "compact": 1,
     "restore": 1,
+    "memory": 2,
 }
 
 
@@ -313,6 +331,8 @@ def draw_operation(rng: random.Random) -> tuple[Any, ...]:
         return kind, [pick] if rng.random() < 0.4 else []
     if kind in ("drain", "progress", "close"):
         return kind, pick
+    if kind == "memory":
+        return kind, pick > 0
     if kind == "cancel":
         return kind, pick, rng.randrange(8)
     if kind == "compact":

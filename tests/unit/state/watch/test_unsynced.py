@@ -6,6 +6,7 @@ import tracemalloc
 import pytest
 
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
+from etcdkit.state.watch.unsynced import MOMENT_TICKS
 from etcdkit.state.watch.watchable_store import WatchableStore
 from tests.unit.state.mvcc.store_on_disk import open_store
 from tests.unit.state.watch.fakes import Harness
@@ -130,3 +131,35 @@ def test_a_previous_value_counts_once_for_all_ranges_that_have_it():
 
     assert count_previous_values(harness) == [1]
     assert harness.watches.events_sent == len(KEYS)
+
+
+def test_a_resumed_watch_takes_previous_values_from_the_history_that_it_has_read():
+    harness = Harness()
+    for _ in range(30):
+        harness.store.put(b"a", bytes(100_000))
+    harness.create(harness.open(), prev_kv=True, start_revision=2)
+
+    assert sum(count_previous_values(harness)) == 1
+    assert (harness.store.reads, harness.watches.events_sent) == (1, 30)
+
+
+@pytest.mark.parametrize(
+    ("idle_on", "read_ticks", "events"), [("another", 0, 150), ("the same", 0, 150), ("another", MOMENT_TICKS, 104)]
+)
+def test_the_step_of_a_slow_stream_depends_on_its_client_and_not_on_idle_watches(idle_on, read_ticks, events):
+    harness = Harness()
+    stream, another = harness.open(), harness.open()
+    for number in range(1000):
+        harness.create(another if idle_on == "another" else stream, b"idle%d" % number)
+    harness.create(stream)
+    harness.watches.block(stream)
+    for _ in range(150):
+        harness.store.put(b"a", bytes(10_000))
+    harness.settle()
+    for _ in range(read_ticks):
+        harness.watches.tick(0.0)
+
+    harness.watches.unblock(stream)
+    harness.watches.sync_step()
+
+    assert harness.watches.events_sent == events
