@@ -9,8 +9,8 @@ Streams: each message of an answer is one line {"result":{...}}, written once th
 the requests are a stream too, they are JSON values one after the other. If the client disconnects, the call ends.
 
 Rules
-  * A large unary response is encoded only as fast as the client reads it. A stream's message is never split: some
-    clients parse each HTTP chunk by itself.
+  * A large unary response is encoded only as fast as the client reads it. A stream's message is one HTTP chunk: some
+    clients parse each chunk by itself.
   * A unary request is read to its end, then its first value counts; so over a WebSocket it is never answered.
   * An invalid first request of a stream gets status 500 and code Unknown, that of any other call 400 and
     InvalidArgument; an invalid later one silently ends the requests. All as in etcd.
@@ -27,9 +27,11 @@ from typing import Final, TypeVar
 from starlette.types import Receive, Scope, Send
 
 from etcdkit.api.gateway.decode import DecodeOptions, encode_steps
-from etcdkit.api.gateway.encode import JsonEncoder, write_steps
+from etcdkit.api.gateway.encode import JsonEncoder
 from etcdkit.api.gateway.exchange import Exchange, Gone, HttpExchange, WebSocketExchange
 from etcdkit.api.gateway.go_json import JsonError
+from etcdkit.api.gateway.line_writer import LineWriter
+from etcdkit.api.gateway.lines import Lines
 from etcdkit.api.gateway.origin import HttpOrigin
 from etcdkit.api.gateway.paths import Rpc, find_rpc
 from etcdkit.api.gateway.requests import RequestReader
@@ -48,7 +50,7 @@ from etcdkit.base.errors import (
 )
 from etcdkit.base.tasks import run_in_turns
 from etcdkit.pb.rpc_table import RPC_BY_NAME, RPC_BY_PATH
-from etcdkit.state.mvcc.answer import size_of
+from etcdkit.state.mvcc.answer import Steps, size_of
 from etcdkit.transport.grpc.refusals import too_large
 
 JSON_HEADER: Final = (b"content-type", b"application/json")
@@ -68,6 +70,7 @@ class JsonGateway:
         self._is_v2 = is_v2
         self._options = DecodeOptions(is_v2=is_v2, txn_ops_max=txn_ops_max)
         self._long_texts = asyncio.Lock()
+        self._writer = LineWriter()
         self._methods = methods
         self._message_bytes_max = message_bytes_max
 
@@ -128,10 +131,11 @@ class JsonGateway:
             self._methods.note_refusal(rpc.path, origin, FAILED, "invalid JSON")
             raise EtcdError(str(error), INVALID_ARGUMENT) from None
         if rpc.gives_stream:
-            with await self._open(exchange, rpc, origin) as stream:
+            lines = self._writer.open(rpc)
+            with await self._open(exchange, rpc, origin, lines) as stream:
                 await stream.send(message)
                 stream.end()
-                await _race(_forward(exchange, rpc, stream, timeout, is_v2=self._is_v2), exchange.wait_gone())
+                await _race(self._forward(exchange, rpc, stream, lines, timeout), exchange.wait_gone())
             return
         await _race(self._call_unary(exchange, rpc, origin, timeout, message), exchange.wait_gone())
 
@@ -152,10 +156,10 @@ class JsonGateway:
             if claim is not None:
                 claim.release()
 
-    async def _open(self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin) -> LocalStream:
+    async def _open(self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin, lines: Lines) -> LocalStream:
         """Start a streaming call. Raise EtcdError; or Gone after the refusal is sent, in v2's form for streams."""
         try:
-            return self._methods.open(rpc.path, origin)
+            return self._methods.open(rpc.path, origin, lines)
         except EtcdError as error:
             if not self._is_v2:
                 raise
@@ -172,11 +176,12 @@ class JsonGateway:
             first = None
         except JsonError as error:
             raise EtcdError(str(error), UNKNOWN) from None
-        with await self._open(exchange, rpc, origin) as stream:
+        lines = self._writer.open(rpc)
+        with await self._open(exchange, rpc, origin, lines) as stream:
             if first is not None:
                 await self._send(stream, first)
             feeding = self._feed(exchange, stream, reader)
-            await _race(_forward(exchange, rpc, stream, timeout, is_v2=self._is_v2), feeding)
+            await _race(self._forward(exchange, rpc, stream, lines, timeout), feeding)
 
     async def _feed(self, exchange: Exchange, stream: LocalStream, reader: RequestReader) -> None:
         """Pass the requests on as they arrive; return when the client has disconnected."""
@@ -200,33 +205,44 @@ class JsonGateway:
             raise EtcdError(too_large(len(message), self._message_bytes_max), RESOURCE_EXHAUSTED)
         return message
 
-
-async def _forward(exchange: Exchange, rpc: Rpc, stream: LocalStream, timeout: float | None, *, is_v2: bool) -> None:
-    """Write what the handler sends. Raise EtcdError only if nothing was written, not even the handler's headers."""
-    is_started = False
-    try:
-        async with asyncio.timeout(timeout):
-            while (message := await stream.receive()) is not None:
+    async def _forward(
+        self, exchange: Exchange, rpc: Rpc, stream: LocalStream, lines: Lines, timeout: float | None
+    ) -> None:
+        """Write what the handler sends. Raise EtcdError only if nothing was written, not even its headers."""
+        is_started = False
+        deadline = None if timeout is None else asyncio.get_running_loop().time() + timeout
+        try:
+            while await _wait_message(stream, deadline):
                 if not is_started:
                     is_started = True
                     await exchange.start(200, [JSON_HEADER, GRPC_HEADER])
-                text = await run_in_turns(write_steps(rpc.response, message))
-                await exchange.write(b'{"result":' + text + b"}\n")
-        if not is_started:  # the handler's headers come only with its end, if at all
-            await exchange.start(200, [JSON_HEADER, GRPC_HEADER] if stream.is_started else [JSON_HEADER])
-    except TimeoutError:
-        if not (is_started or stream.is_started):
-            raise _too_late() from None
-        await _end_with(exchange, _too_late(), is_started=is_started, is_v2=is_v2)
-    except EtcdError as error:
-        await _end_with(exchange, error, is_started=is_started, is_v2=is_v2)
-    else:
+                await self._writer.write_oldest(exchange, rpc, lines)
+                stream.remove_message()
+            if not is_started:  # the handler's headers come only with its end, if at all
+                await exchange.start(200, [JSON_HEADER, GRPC_HEADER] if stream.is_started else [JSON_HEADER])
+        except TimeoutError:
+            if not (is_started or stream.is_started):
+                raise _too_late() from None
+            await _end_with(exchange, _too_late(), is_started=is_started, is_v2=self._is_v2)
+        except EtcdError as error:
+            await _end_with(exchange, error, is_started=is_started, is_v2=self._is_v2)
+        else:
+            await exchange.finish()
+            return
+        if is_started and rpc.path == SNAPSHOT_PATH and exchange.flow is not None:
+            await asyncio.sleep(0)  # the line with the error leaves at the end of the turn
+            exchange.flow.shed()
         await exchange.finish()
-        return
-    if is_started and rpc.path == SNAPSHOT_PATH and exchange.flow is not None:
-        await asyncio.sleep(0)  # the line with the error leaves at the end of the turn
-        exchange.flow.shed()
-    await exchange.finish()
+
+
+async def _wait_message(stream: LocalStream, deadline: float | None) -> bool:
+    """A deadline acts only here, between two lines: the client could not read an error inside a line."""
+    if deadline is None:
+        return await stream.wait_message()
+    if asyncio.get_running_loop().time() >= deadline:
+        raise TimeoutError
+    async with asyncio.timeout_at(deadline):
+        return await stream.wait_message()
 
 
 async def _end_with(exchange: Exchange, error: EtcdError, *, is_started: bool, is_v2: bool) -> None:
@@ -281,6 +297,10 @@ async def _respond_in_chunks(exchange: Exchange, first: bytes, encoder: JsonEnco
     await exchange.start(200, [JSON_HEADER, GRPC_HEADER])
     await exchange.write(first)
     while not encoder.is_done:
-        await asyncio.sleep(0)  # a write to a fast client never waits
-        await exchange.write(await run_in_turns(encoder.chunk_steps()))
+        await exchange.write(await run_in_turns(_next_chunk_steps(encoder), "long responses"))
     await exchange.finish()
+
+
+def _next_chunk_steps(encoder: JsonEncoder) -> Steps[bytes]:
+    yield  # a write to a fast client never waits
+    return (yield from encoder.chunk_steps())

@@ -8,6 +8,7 @@ Like grpc-websocket-proxy, which etcd puts in front of its gateway.
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from typing import Final, Protocol
 
 from starlette.datastructures import Headers
@@ -15,10 +16,15 @@ from starlette.requests import cookie_parser
 from starlette.types import Message, Receive, Scope, Send
 
 from etcdkit.transport.flow.http import HttpFlow, find_flow
+from etcdkit.transport.flow.waiting import wait_granted
+from etcdkit.transport.http1.gathered import CHUNK_REST_KEY, GATHERED_BYTES_MAX
 
 BEARER_PROTOCOL: Final = "Bearer"
 TOKEN_COOKIE: Final = "token"
+# A connection gets a copy of at most so much of a long line at a time.
+PART_BYTES: Final = GATHERED_BYTES_MAX
 Header = tuple[bytes, bytes]
+Wait = Callable[[], Awaitable[None]]
 
 
 class Gone(Exception):
@@ -46,6 +52,9 @@ class Exchange(Protocol):
 
     async def write(self, piece: bytes) -> None:
         """Send a piece of the answer; wait while the client does not read. Raise Gone if it is known to be gone."""
+
+    async def write_long(self, chunks: list[bytes], wait: Wait) -> None:
+        """As `write` for the joined chunks, which other requests share. Await `wait` before each slice of work."""
 
     async def finish(self) -> None: ...
 
@@ -79,6 +88,15 @@ class HttpExchange:
 
     async def write(self, piece: bytes) -> None:
         await self._send({"type": "http.response.body", "body": piece, "more_body": True})
+
+    async def write_long(self, chunks: list[bytes], wait: Wait) -> None:
+        rest = sum(map(len, chunks))
+        for chunk in chunks:
+            for start in range(0, len(chunk), PART_BYTES):
+                await wait()
+                part = chunk[start : start + PART_BYTES]
+                rest -= len(part)
+                await self._send({"type": "http.response.body", "body": part, "more_body": True, CHUNK_REST_KEY: rest})
 
     async def finish(self) -> None:
         await self._send({"type": "http.response.body", "body": b""})
@@ -127,6 +145,23 @@ class WebSocketExchange:
         line = piece.removesuffix(b"\n")
         if line:
             await self._send_frame({"type": "websocket.send", "text": line.decode("utf-8", "replace")})
+
+    async def write_long(self, chunks: list[bytes], wait: Wait) -> None:
+        """ASGI cannot send a frame in parts. So each connection has a copy, which needs a grant until it is sent."""
+        size = sum(map(len, chunks))
+        claim = None if self.flow is None else await wait_granted(self.flow.accounts.lists, size)
+        try:
+            await self._wait_writable()
+            await wait()
+            await self.write(b"".join(chunks))
+            await self._wait_writable()
+        finally:
+            if claim is not None:
+                claim.release()
+
+    async def _wait_writable(self) -> None:
+        """uvicorn waits for the client before each message, and sends nothing for one without content."""
+        await self._send_frame({"type": "websocket.send"})
 
     async def finish(self) -> None:
         await self._send_frame({"type": "websocket.close", "code": 1000})

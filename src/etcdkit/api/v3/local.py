@@ -14,7 +14,7 @@ Rules
   * Leaving a stream (or cancelling `unary`) ends the call like a client's cancellation: `on_close` with 8.
   * Back-pressure works as on the network: above the high mark `write` returns False, and `on_drain` follows when
     everything has been received; while a handler does not read, `send` waits.
-  * A stream's message counts against the origin's memory budget until the caller asks for the next one.
+  * A caller that passes messages on to a client keeps them in an `Unread`, which charges them to the memory budget.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from etcdkit.base.errors import CANCELED, OK, UNKNOWN, EtcdError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.state.mvcc.answer import Content, join, size_of
 from etcdkit.transport.flow.budget import Accounts
-from etcdkit.transport.flow.pool import Claim
+from etcdkit.transport.flow.pool import Account, Claim
 from etcdkit.transport.grpc.call import StreamHandler
 from etcdkit.transport.grpc.refusals import unknown_method
 from etcdkit.transport.http2._nghttp2 import Method, StreamMethod, UnaryMethod
@@ -54,6 +54,14 @@ class Origin(Protocol):
     def metadata(self, name: bytes) -> bytes | None: ...
 
     def peer_common_name(self) -> bytes | None: ...
+
+
+class Unread(Protocol):
+    """Keeps the messages of a stream in its place, in the form that the caller needs."""
+
+    def add(self, message: Content, account: Account | None) -> None: ...
+
+    def remove_oldest(self) -> None: ...
 
 
 class WebOrigin:
@@ -114,14 +122,14 @@ class LocalMethods:
             call.release_response()
             del call  # its error refers to this frame
 
-    def open(self, path: bytes, origin: Origin) -> LocalStream:
+    def open(self, path: bytes, origin: Origin, unread: Unread | None = None) -> LocalStream:
         """Start a streaming call. Raise EtcdError."""
         method = self._find(path)
         if not isinstance(method, StreamMethod):
             raise InvariantError(f"{path!r} is no stream")
         count = self._count(method, origin)
         try:
-            stream = LocalStream(method, path, origin, self._open_streams, count)
+            stream = LocalStream(method, path, origin, self._open_streams, count, unread)
         except EtcdError as error:
             count.ended(error.code)
             raise
@@ -218,14 +226,16 @@ class LocalStream(LocalCall):
         origin: Origin,
         open_streams: dict[LocalStream, None],
         count: CallCount,
+        unread: Unread | None,
     ) -> None:
         super().__init__(path, origin)
         self._count = count
         self._open_streams = open_streams
-        self._messages: deque[bytes] = deque()
+        self._unread = unread
+        self._messages: deque[bytes] = deque()  # empty if `_unread` has them
+        self._sizes: deque[int] = deque()
         self._held_bytes = 0
         self._account = None if self.accounts is None or method.may_stall else self.accounts.streams
-        self._charged_bytes = 0
         self._is_above_mark = False
         self._error: EtcdError | None = None
         self._is_over = False  # the handler has ended the call
@@ -251,21 +261,34 @@ class LocalStream(LocalCall):
 
     async def receive(self) -> bytes | None:
         """Return the next message, or None after the last. Raise the EtcdError that ended the call."""
-        self._charge(self._held_bytes - self._charged_bytes)
-        while not self._messages:
+        if not await self.wait_message():
+            return None
+        message = self._messages[0]
+        self.remove_message()
+        return message
+
+    async def wait_message(self) -> bool:
+        """Return True once a message is queued, or False after the last. Raise the EtcdError that ended the call."""
+        while not self._sizes:
             if self._is_over:
                 if self._error is not None:
                     raise EtcdError(self._error.text, self._error.code)  # a copy: its traceback refers to this object
-                return None
+                return False
             self._changed.clear()
             await self._changed.wait()
-        message = self._messages.popleft()
-        self._held_bytes -= len(message)
-        if self._is_above_mark and not self._messages:
+        return True
+
+    def remove_message(self) -> None:
+        """The caller is done with the oldest message."""
+        if self._unread is None:
+            self._messages.popleft()
+        else:
+            self._unread.remove_oldest()
+        self._held_bytes -= self._sizes.popleft()
+        if self._is_above_mark and not self._sizes:
             self._is_above_mark = False
             if not self._is_over:
                 self._handler.on_drain()
-        return message
 
     async def receive_only(self) -> bytes:
         """Return the only message of a unary call. Raise EtcdError."""
@@ -280,9 +303,8 @@ class LocalStream(LocalCall):
             self._open_streams.pop(self, None)
             was_over, self.closed, self._is_over = self._is_over, True, True
             self._count.ended(CANCELED)
-            self._messages.clear()
-            self._held_bytes = 0
-            self._charge(-self._charged_bytes)
+            while self._sizes:
+                self.remove_message()
             self._error = self._error or EtcdError("context canceled", CANCELED)
             self._wake()
             self._handler.on_close(0 if was_over else CANCELLED)
@@ -310,13 +332,14 @@ class LocalStream(LocalCall):
     def write(self, message: bytes | list[bytes]) -> bool:
         if self._is_over:
             return False
-        if not isinstance(message, bytes):
-            message = b"".join(message)
         self.is_started = True
         self._count.sent(message)
-        self._messages.append(message)
-        self._held_bytes += len(message)
-        self._charge(len(message))
+        if self._unread is None:
+            self._messages.append(join(message))
+        else:
+            self._unread.add(message, self._account)
+        self._sizes.append(size_of(message))
+        self._held_bytes += self._sizes[-1]
         self._changed.set()
         if self._held_bytes > HIGH_MARK_BYTES:
             self._is_above_mark = True
@@ -335,11 +358,6 @@ class LocalStream(LocalCall):
 
     def resume_reading(self) -> None:
         self._readable.set()
-
-    def _charge(self, size: int) -> None:
-        self._charged_bytes += size
-        if self._account is not None:
-            self._account.add(size)
 
     def _wake(self) -> None:
         self._changed.set()

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Final
 
-from etcdkit.base.varint import encode_varint
+from etcdkit.base.varint import decode_varint, encode_varint
 from etcdkit.state.mvcc.answer import Content, join, size_of
 
 CREATED: Final = b"\x18\x01"
@@ -79,6 +79,17 @@ def encode_id_field(watch_id: int) -> bytes:
 
 # The id in responses that belong to no watcher: failed creations, and progress of the whole stream.
 NO_WATCHER_FIELD: Final = encode_id_field(-1)
+
+
+def split_envelope(pieces: list[bytes]) -> tuple[bytes, list[bytes]]:
+    """Split a response after its watch id, unless it ends there. Its first piece must have the header and the id."""
+    first = pieces[0]
+    end = 2 + first[1] if first.startswith(b"\x0a") else 0  # a header has less than 128 bytes
+    if first.startswith(b"\x10", end):
+        _, end = decode_varint(first, end + 1)
+    if end == len(first) and len(pieces) == 1:
+        return b"", pieces
+    return first[:end], [first[end:], *pieces[1:]]
 
 
 def encode_reason(text: str) -> bytes:

@@ -8,6 +8,8 @@ from typing import Final
 
 # Responses are gathered up to this size before they are written.
 GATHERED_BYTES_MAX: Final = 64 * 1024
+# In an ASGI message: its body is a part of one HTTP chunk, of which so many bytes follow in the next messages.
+CHUNK_REST_KEY: Final = "etcdkit.chunk_rest"
 
 FIELD_NAME: Final = re.compile(rb"^[\w-]+:", re.MULTILINE)
 
@@ -20,6 +22,7 @@ class Gathered:
         self._loop = loop
         self._pieces: list[bytes] = []
         self._bytes = 0  # Length of `_pieces`. Invariant: below GATHERED_BYTES_MAX between calls.
+        self._is_in_chunk = False
         self.is_head_next = False
         self.was_active = False  # Set by each write to the transport; the connection resets it.
 
@@ -33,6 +36,12 @@ class Gathered:
         self._bytes += len(piece)
         if self._bytes >= GATHERED_BYTES_MAX:
             self.flush()
+
+    def write_chunk_part(self, part: bytes, rest_bytes: int) -> None:
+        if not self._is_in_chunk:
+            self.write(b"%x\r\n" % (len(part) + rest_bytes))
+        self._is_in_chunk = rest_bytes > 0
+        self.write(part if rest_bytes else part + b"\r\n")
 
     def flush(self) -> None:
         """Write everything gathered so far. After the end of the connection it is dropped: uvloop would raise."""

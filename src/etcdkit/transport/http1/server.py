@@ -43,7 +43,7 @@ from etcdkit.base import system
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.gil import yield_to_threads
-from etcdkit.transport.http1.gathered import GATHERED_BYTES_MAX, Gathered
+from etcdkit.transport.http1.gathered import CHUNK_REST_KEY, GATHERED_BYTES_MAX, Gathered
 from etcdkit.transport.http1.plain import BODY_BYTES_MAX, PlainFront, PlainReader, PlainReply, PlainService, http_date
 from etcdkit.transport.http1.request_line import is_escaped_well, mend_first_line
 
@@ -489,6 +489,9 @@ class GuardedHttp(HttpToolsProtocol):
                     self._out.write(message.get("body", b""))
                 # uvicorn would check the body against a Content-Length that may be missing. It still waits for slow
                 # clients.
+                message = {**message, "body": b""}
+            elif CHUNK_REST_KEY in message:
+                self._out.write_chunk_part(message["body"], message[CHUNK_REST_KEY])
                 message = {**message, "body": b""}
             await send(message)
 
