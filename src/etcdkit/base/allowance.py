@@ -32,7 +32,7 @@ APPLY_SHARE_SECONDS: Final = TURN_SECONDS / 2
 Step = Callable[[], object]
 
 
-class Allowance:
+class TurnAllowance:
     """The sliced work of one event loop."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, stopwatch: Callable[[], float]) -> None:
@@ -94,12 +94,12 @@ class Allowance:
 
 
 # By the id of the loop. A turn belongs to a loop, so the members and proxies that share one share its allowance, too.
-_allowances: Final[WeakValueDictionary[int, Allowance]] = WeakValueDictionary()
+_allowances: Final[WeakValueDictionary[int, TurnAllowance]] = WeakValueDictionary()
 
 
-def get_allowance(loop: asyncio.AbstractEventLoop, stopwatch: Callable[[], float] = time.perf_counter) -> Allowance:
+def get_allowance(loop: asyncio.AbstractEventLoop, stopwatch: Callable[[], float] = time.perf_counter) -> TurnAllowance:
     """Return the allowance of a loop. A server asks first, with the stopwatch of its environment, and keeps it."""
     allowance = _allowances.get(id(loop))
     if allowance is None:
-        allowance = _allowances[id(loop)] = Allowance(loop, stopwatch)
+        allowance = _allowances[id(loop)] = TurnAllowance(loop, stopwatch)
     return allowance

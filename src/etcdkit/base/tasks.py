@@ -9,7 +9,7 @@ from functools import partial
 from queue import SimpleQueue
 from typing import TypeVar
 
-from etcdkit.base.allowance import Allowance, get_allowance
+from etcdkit.base.allowance import TurnAllowance, get_allowance
 from etcdkit.base.errors import EtcdError, unexpected
 from etcdkit.base.isolation import is_fatal, report_failure
 from etcdkit.base.tracebacks import without_frames
@@ -93,7 +93,7 @@ def _queue_slices(steps: Generator[None, None, ResultT], kind: str) -> asyncio.F
 
 
 def _run_slices(
-    allowance: Allowance, kind: str, steps: Generator[None, None, ResultT], ended: asyncio.Future[ResultT]
+    allowance: TurnAllowance, kind: str, steps: Generator[None, None, ResultT], ended: asyncio.Future[ResultT]
 ) -> None:
     if ended.cancelled():
         return

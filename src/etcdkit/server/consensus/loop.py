@@ -26,7 +26,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.base.allowance import APPLY_SHARE_SECONDS, SHARE_SECONDS, Allowance, get_allowance
+from etcdkit.base.allowance import APPLY_SHARE_SECONDS, SHARE_SECONDS, TurnAllowance, get_allowance
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.isolation import report_failure
@@ -84,7 +84,7 @@ class RaftLoop:
         backend: Commits,
         apply_times: Stopwatch | None = None,
         stopwatch: Callable[[], float] = time.perf_counter,
-        allowance: Allowance | None = None,
+        allowance: TurnAllowance | None = None,
         retries: bool = True,
         log: logging.Logger | None = None,
     ) -> None:
