@@ -11,7 +11,7 @@ from benchmarks import messages
 from benchmarks.cluster import OnCluster
 from benchmarks.distance import Distance
 from benchmarks.failover import FAULTS, Failover
-from benchmarks.fleet import Fleet, KeepAlives
+from benchmarks.fleet import Fleet, FleetRestarts, KeepAlives
 from benchmarks.full_size.objects import SCALES
 from benchmarks.full_size.scenario import KubernetesStore
 from benchmarks.growth import GROWTH
@@ -287,6 +287,7 @@ ON_REQUEST: Final[tuple[Scenario, ...]] = (
     LoopPauses(millions=5, target_ms=50.0),
     *(KubernetesStore(scale=scale) for scale in SCALES),
     Fleet(),
+    FleetRestarts(),
     KeepAlives(),
     *STORMS,
     *TOOL_LOADS,

@@ -1,17 +1,21 @@
 """Scenarios with many clients of upstream's clientv3 (`clients/fleet.go`), and three members with mutual TLS.
 
-Fleet        each client has a lease of 15 s and a watch: at rest, then through a leader kill and a rolling restart
-KeepAlives   the CPU time of a keep-alive that a follower forwards
+Fleet           each client has a lease of 15 s and a watch, at rest
+FleetRestarts   the same clients through a leader kill and a rolling restart; it prints their losses by cause
+KeepAlives      the CPU time of a keep-alive that a follower forwards
 """
 
 from __future__ import annotations
 
+import json
 import os
 import resource
 import shutil
 import signal
 import subprocess
+import sys
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -45,6 +49,28 @@ class Fleet:
     rows = (
         cost_row("rest-cpu", "fleet: CPU at rest, all members", "ms/s", 1.0),
         cost_row("rss", "fleet: RSS of the largest member at rest", "MiB", None),
+    )
+
+    def measure(self, bench: Workbench, contender: Contender) -> dict[str, Sample]:
+        program = build_client(bench)
+        with (
+            bench.fresh_folder() as folder,
+            running_cluster(contender, folder, with_client_certificates(folder)) as cluster,
+            ready_clients(program, "hold", cluster.members, bench.count(bench.fleet_clients)),
+        ):
+            time.sleep(bench.seconds(RENEWAL_SECONDS))
+            before, began = cluster.cpu_seconds(), time.monotonic()
+            time.sleep(bench.seconds(REST_SECONDS))
+            rest_ms = (cluster.cpu_seconds() - before) / (time.monotonic() - began) * 1e3
+            values = (rest_ms, max(memory_of(member.pid).resident_mib for member in cluster.members))
+        return {row.name: Sample(value=value) for row, value in zip(self.rows, values, strict=True)}
+
+
+class FleetRestarts:
+    """`--only fleet-lost` runs it alone."""
+
+    rounds_max = 3
+    rows = (
         cost_row("restart-cpu", "fleet: CPU of a leader kill and a rolling restart", "s", None),
         Row(
             name="fleet-lost",
@@ -65,19 +91,21 @@ class Fleet:
             ready_clients(program, "hold", cluster.members, bench.count(bench.fleet_clients)) as count_lost,
         ):
             time.sleep(bench.seconds(RENEWAL_SECONDS))
-            before, began = cluster.cpu_seconds(), time.monotonic()
-            time.sleep(bench.seconds(REST_SECONDS))
-            rest_ms = (cluster.cpu_seconds() - before) / (time.monotonic() - began) * 1e3
-            resident_mib = max(memory_of(member.pid).resident_mib for member in cluster.members)
-
             before = cpu_seconds_with_exited(cluster)
+            began = time.monotonic()
             rolling = [(member, signal.SIGTERM) for member in cluster.members]
             for member, ending in [(wait_for_leader(cluster.members), signal.SIGKILL), *rolling]:
                 next_at = time.monotonic() + bench.seconds(RESTART_SECONDS)
                 restart(member, ending, folder / NAMES[cluster.members.index(member)] / "log", restarted)
                 time.sleep(max(0.0, next_at - time.monotonic()))
+            pace_seconds = (time.monotonic() - began) / (len(rolling) + 1)
             time.sleep(bench.seconds(TAIL_SECONDS))
-            values = (rest_ms, resident_mib, cpu_seconds_with_exited(cluster) - before, count_lost())
+            cpu_seconds = cpu_seconds_with_exited(cluster) - before
+            losses = count_lost()
+        print(f"{contender.value}: a restart every {pace_seconds:.1f} s, {losses.total()} losses", file=sys.stderr)
+        for cause, count in losses.most_common():
+            print(f"{count:8}  {cause}", file=sys.stderr)
+        values = (cpu_seconds, losses.total())
         return {row.name: Sample(value=value) for row, value in zip(self.rows, values, strict=True)}
 
 
@@ -102,7 +130,7 @@ class KeepAlives:
                 rounds = bench.count(full_rounds)
                 with ready_clients(program, "renew", [follower], clients, rounds) as run:
                     before = cluster.cpu_seconds()
-                    check_equal("clients with a failed keep-alive", expected=0, found=run())
+                    check_equal("clients with a failed keep-alive", expected=0, found=run().total())
                     samples[row.name] = Sample(value=(cluster.cpu_seconds() - before) / (clients * rounds) * 1e6)
             cluster.check_agreement()
         return samples
@@ -148,8 +176,8 @@ def build_client(bench: Workbench) -> Path:
 
 
 @contextmanager
-def ready_clients(program: Path, load: str, members: Sequence[Member], *counts: int) -> Iterator[Callable[[], int]]:
-    """Connect the clients. Yield a function that lets them finish, and returns how many have failed."""
+def ready_clients(program: Path, load: str, members: Sequence[Member], *counts: int) -> Iterator[Callable[[], Counter[str]]]:
+    """Connect the clients. Yield a function that lets them finish, and returns the failures by cause."""
     endpoints = ",".join(f"https://{member.address}" for member in members)
     command = [str(program), load, endpoints, *members[0].access.tls_files, *map(str, counts)]
     log_path = program.with_suffix(".log")
@@ -163,11 +191,11 @@ def ready_clients(program: Path, load: str, members: Sequence[Member], *counts: 
             raise BenchError(f"the clients have exited: {log_path.read_text()[:300]}")
         return line
 
-    def finish() -> int:
+    def finish() -> Counter[str]:
         assert process.stdin is not None
         if process.poll() is None:
             os.write(process.stdin.fileno(), b"\n")
-        return int(read_line())
+        return Counter(json.loads(read_line()))
 
     try:
         read_line()

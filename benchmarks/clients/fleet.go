@@ -3,12 +3,14 @@
 //	fleet hold  ENDPOINTS CA CERT KEY CLIENTS          each client holds a lease and a watch
 //	fleet renew ENDPOINTS CA CERT KEY CLIENTS ROUNDS   each client sends keep-alives, one after the other
 //
-// It prints an empty line when it is ready, waits for a line of input, and then prints its result.
+// It prints an empty line when it is ready, waits for a line of input, and then prints how many clients have failed,
+// as a JSON object with a count for each cause.
 package main
 
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"strconv"
@@ -27,7 +29,10 @@ import (
 const (
 	leaseSeconds = 15
 	// Clients begin one after the other, so their keep-alives do not all come at once.
-	startPause = 5 * time.Millisecond
+	startPause = 2500 * time.Microsecond
+	stallTime  = time.Second
+	// The TTL begins in clientv3 a moment before this program sees the renewal.
+	clockSlack = 500 * time.Millisecond
 	checkTime  = time.Minute
 	lifetime   = 10 * time.Minute
 )
@@ -41,27 +46,57 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// hold returns a check, which says whether the client still has its lease and its watch.
-func hold(client *clientv3.Client) func() bool {
+// stalledAt is when a timer of this process was last late by stallTime, in Unix nanoseconds.
+var stalledAt atomic.Int64
+
+func watchStalls() {
+	for {
+		began := time.Now()
+		time.Sleep(stallTime / 10)
+		if time.Since(began) > stallTime+stallTime/10 {
+			stalledAt.Store(time.Now().UnixNano())
+		}
+	}
+}
+
+// explainLoss says why clientv3 has closed the channel of a lease's renewals.
+func explainLoss(renewed time.Time) string {
+	cause := "lease, reported as expired"
+	if time.Since(renewed) > leaseSeconds*time.Second-clockSlack {
+		cause = "lease, no keep-alive response within the TTL"
+	}
+	if stalledAt.Load() > renewed.UnixNano() {
+		cause += ", while the clients' own process stalled"
+	}
+	return cause
+}
+
+// hold returns a check, which says what the client has lost and why, or nothing.
+func hold(client *clientv3.Client) func() string {
 	lease := must(client.Grant(ctx, leaseSeconds)).ID
 	renewals := must(client.KeepAlive(ctx, lease))
-	var isLost atomic.Bool
+	var loss atomic.Value
 	go func() {
+		renewed := time.Now()
 		for range renewals {
+			renewed = time.Now()
 		}
-		isLost.Store(true)
+		loss.Store(explainLoss(renewed))
 	}()
 	key := fmt.Sprint("fleet/", lease)
 	revision := must(client.Put(ctx, key, "", clientv3.WithLease(lease))).Header.Revision
 	changes := client.Watch(ctx, key, clientv3.WithRev(revision+1))
 
-	return func() bool {
+	return func() string {
 		limited, cancel := context.WithTimeout(ctx, checkTime)
 		defer cancel()
 		for {
+			if cause, isLost := loss.Load().(string); isLost {
+				return cause
+			}
 			_, err := client.Put(limited, key, "end", clientv3.WithLease(lease))
-			if isLost.Load() || err == rpctypes.ErrLeaseNotFound {
-				return false
+			if err == rpctypes.ErrLeaseNotFound {
+				return "lease, reported as expired"
 			}
 			if err == nil {
 				break
@@ -72,24 +107,27 @@ func hold(client *clientv3.Client) func() bool {
 		}
 		select {
 		case change := <-changes:
-			return len(change.Events) > 0 && string(change.Events[0].Kv.Value) == "end"
+			if len(change.Events) > 0 && string(change.Events[0].Kv.Value) == "end" {
+				return ""
+			}
+			return fmt.Sprint("watch, ended or wrong: ", change.Err())
 		case <-limited.Done():
-			return false
+			return "watch, no event"
 		}
 	}
 }
 
-// renew returns the load, which says whether each keep-alive renewed the lease.
-func renew(client *clientv3.Client) func() bool {
+// renew returns the load, which says nothing if each keep-alive renewed the lease.
+func renew(client *clientv3.Client) func() string {
 	lease := must(client.Grant(ctx, int64(lifetime.Seconds())))
 	stream := must(pb.NewLeaseClient(client.ActiveConnection()).LeaseKeepAlive(ctx))
-	return func() bool {
+	return func() string {
 		for range must(strconv.Atoi(os.Args[7])) {
 			if stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease.ID)}) != nil || must(stream.Recv()).TTL != lease.TTL {
-				return false
+				return "lease, not renewed"
 			}
 		}
-		return true
+		return ""
 	}
 }
 
@@ -102,33 +140,48 @@ func main() {
 	files := transport.TLSInfo{TrustedCAFile: os.Args[3], CertFile: os.Args[4], KeyFile: os.Args[5]}
 	config := clientv3.Config{Endpoints: strings.Split(os.Args[2], ","), TLS: must(files.ClientConfig()), Logger: zap.NewNop()}
 
-	jobs := make([]func() bool, must(strconv.Atoi(os.Args[6])))
+	clients := make([]*clientv3.Client, must(strconv.Atoi(os.Args[6])))
 	var running sync.WaitGroup
 	// A slow machine must not begin with a storm of handshakes.
-	starting := make(chan bool, 16)
-	for number := range jobs {
+	connecting := make(chan bool, 32)
+	for number := range clients {
+		connecting <- true
+		running.Go(func() {
+			clients[number] = must(clientv3.New(config))
+			must(clients[number].Get(ctx, "fleet", clientv3.WithSerializable()))
+			<-connecting
+		})
+	}
+	running.Wait()
+	jobs := make([]func() string, len(clients))
+	starting := make(chan bool, 64)
+	for number, client := range clients {
 		starting <- true
 		running.Go(func() {
-			jobs[number] = prepare(must(clientv3.New(config)))
+			jobs[number] = prepare(client)
 			<-starting
 		})
 		time.Sleep(startPause)
 	}
 	running.Wait()
+	go watchStalls()
 	fmt.Println()
 	input := bufio.NewReader(os.Stdin)
 	must(input.ReadString('\n'))
 
-	var failed atomic.Int64
+	failures := map[string]int{}
+	var counting sync.Mutex
 	for _, job := range jobs {
 		running.Go(func() {
-			if !job() {
-				failed.Add(1)
+			if cause := job(); cause != "" {
+				counting.Lock()
+				defer counting.Unlock()
+				failures[cause]++
 			}
 		})
 	}
 	running.Wait()
-	fmt.Println(failed.Load())
+	fmt.Println(string(must(json.Marshal(failures))))
 	// The end of the connections is no part of the measurement.
 	input.ReadString('\n')
 }

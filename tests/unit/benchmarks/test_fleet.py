@@ -19,7 +19,7 @@ def bench(tmp_path_factory):
 
 
 def test_a_small_fleet_keeps_its_leases_through_the_restarts(bench):
-    samples = fleet.Fleet().measure(bench, Contender.OURS)
+    samples = fleet.FleetRestarts().measure(bench, Contender.OURS)
 
     assert samples.pop("fleet-lost").value == 0
     assert all(sample.value > 0 for sample in samples.values())
@@ -34,4 +34,5 @@ def test_a_lost_lease_is_counted(bench, tmp_path):
         lease = pb.LeaseLeasesResponse.FromString(channel.unary(b"/etcdserverpb.Lease/LeaseLeases", b"")).leases[0]
         channel.unary(b"/etcdserverpb.Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=lease.ID).SerializeToString())
 
-        assert count_lost() == 1
+        (cause,) = count_lost().elements()
+        assert cause.startswith("lease, reported as expired")
