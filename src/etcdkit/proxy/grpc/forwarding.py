@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from functools import partial
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import Canceled, EtcdError
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.proxy.grpc.members import MemberChannels, metadata_of
+from etcdkit.proxy.grpc.response_room import ResponseRoom
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
 
@@ -41,9 +43,23 @@ class Forwarding:
 
     async def ask(self, call: Call, message: bytes, *, is_repeatable: bool) -> bytes:
         """Repeat the client's call with `message` at a member. Raise EtcdError."""
-        return await self._members.unary(
-            call.path, message, metadata_of(call), deadline=call.deadline, is_repeatable=is_repeatable
-        )
+        send = partial(self._members.unary, call.path, message, metadata_of(call), deadline=call.deadline)
+        if not is_repeatable:
+            return await send()
+        assert call.accounts is not None
+        room = ResponseRoom(call.accounts)
+        try:
+            try:
+                return await send(is_repeatable=True, admit=room.admit)
+            except EtcdError:
+                if not room.refused_bytes:
+                    raise
+            await room.wait_granted()
+            if call.closed:
+                raise Canceled
+            return await send(is_repeatable=True, admit=room.admit)
+        finally:
+            room.release()  # from here on, the transport counts the response
 
 
 class StreamedCall:
@@ -79,6 +95,7 @@ class StreamedCall:
             while (answer := await stream.read()) is not None:
                 if not self._call.write(answer):
                     self._has_room.clear()
+                    stream.pause()
                     await self._has_room.wait()
             self._call.finish()
         finally:

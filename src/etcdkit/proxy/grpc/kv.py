@@ -6,7 +6,7 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from etcdkit.base.errors import INTERNAL, Canceled, EtcdError
+from etcdkit.base.errors import INTERNAL, EtcdError
 from etcdkit.base.tasks import run_in_turns
 from etcdkit.client.rpc.request import ZERO_BYTE, is_read_only
 from etcdkit.pb import rpc_pb2 as rpc
@@ -14,24 +14,12 @@ from etcdkit.proxy.grpc.forwarding import Forwarding
 from etcdkit.proxy.grpc.members import token_of
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
-from etcdkit.transport.flow.budget import Budget
-from etcdkit.transport.flow.waiting import wait_granted
 from etcdkit.transport.grpc.call import Call
 
 MessageT = TypeVar("MessageT", bound=Message)
 
 # A transaction with more operations empties the cache. Members take 128 in each branch by default.
 INSPECTED_OPS_MAX: Final = 256
-# Only the member knows the size of a response. So a read claims that of the largest recent one, which fades with each
-# smaller one.
-FIRST_VALUE_BYTES: Final = 1 << 20
-FIRST_LIST_BYTES: Final = 16 << 20
-FADING: Final = 0.95
-
-
-def make_room_for_reads(budget: Budget) -> None:
-    """A proxy proposes nothing. Its pool of proposals holds the reads that are in flight to a member."""
-    budget.proposals.resize(budget.lists.limit_bytes)
 
 
 def parse(kind: type[MessageT], message: bytes) -> MessageT:
@@ -49,8 +37,6 @@ class KvProxy:
         self._forwarding = forwarding
         self._namespace = namespace
         self._cache = cache
-        # The expected size of a response, by whether the request has a range end.
-        self._expected_bytes = {False: FIRST_VALUE_BYTES, True: FIRST_LIST_BYTES}
 
     async def range(self, call: Call) -> bytes:
         request = parse(rpc.RangeRequest, call.message)
@@ -63,43 +49,10 @@ class KvProxy:
         answer: bytes | None = None
         try:
             self._namespace.add_to_range(request)
-            answer = await self._read_with_room(call, request)
+            answer = await self._ask(call, request, rpc.RangeResponse, is_repeatable=True)
             return answer
         finally:
             self._cache.finish(read, answer)
-
-    async def _read_with_room(self, call: Call, request: rpc.RangeRequest) -> bytes:
-        """Only a response's real size may wait behind slow clients. A read that waits keeps no data, and asks again."""
-        assert call.accounts is not None
-        answer = await self._read_in_turn(call, request)
-        size = len(answer)
-        account = call.accounts.for_response(size)
-        claim = account.try_claim(size)
-        if claim is not None:
-            claim.release()  # from here on, the transport counts it
-            return answer
-        del answer
-        claim = await wait_granted(account, size)
-        try:
-            return await self._read(call, request)
-        finally:
-            claim.release()
-
-    async def _read_in_turn(self, call: Call, request: rpc.RangeRequest) -> bytes:
-        assert call.accounts is not None
-        is_list = bool(request.range_end)
-        claim = await wait_granted(call.accounts.proposals, self._expected_bytes[is_list])
-        try:
-            answer = await self._read(call, request)
-        finally:
-            claim.release()
-        self._expected_bytes[is_list] = max(len(answer), int(FADING * self._expected_bytes[is_list]))
-        return answer
-
-    async def _read(self, call: Call, request: rpc.RangeRequest) -> bytes:
-        if call.closed:
-            raise Canceled
-        return await self._ask(call, request, rpc.RangeResponse, is_repeatable=True)
 
     async def put(self, call: Call) -> bytes:
         request = parse(rpc.PutRequest, call.message)

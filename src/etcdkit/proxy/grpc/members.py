@@ -13,7 +13,7 @@ import asyncio
 import logging
 import socket
 import ssl
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from random import random
 from time import monotonic
@@ -29,7 +29,7 @@ from etcdkit.client.rpc.dialing import Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.grpc.channel import ClientStream
-from etcdkit.transport.grpc.client_call import Metadata
+from etcdkit.transport.grpc.client_call import Metadata, unary_result
 from etcdkit.transport.grpc.keepalive import Keepalive
 from etcdkit.transport.http2.client import Http2Session
 
@@ -124,17 +124,23 @@ class MemberChannels:
         *,
         deadline: float | None = None,
         is_repeatable: bool = False,
+        admit: Callable[[int], bool] | None = None,
     ) -> bytes:
-        """Make one call; return the response message. `deadline` is a loop time. Raise EtcdError."""
+        """Make one call; return the response message. `deadline` is a loop time. Raise EtcdError.
+
+        `admit` may refuse a response by its size, before it takes memory.
+        """
         _check_size("trying to send", message, self._limits.request_bytes_max)
         count = len(self._members)
         # With no time left, timeouts and rate limits are not retried: that is for the proxy's client to decide.
         attempts = Attempts(READ if is_repeatable else WRITE, count, 0.0, can_log_in=False, limit=count + 1)
         while True:
             member = await self._wait_member()
-            seconds = None if deadline is None else deadline - monotonic()
             try:
-                answer = await member.connection.channel.unary(path, message, seconds, metadata)
+                call = await member.connection.channel.begin(path, message, deadline, metadata)
+                call.stream.admit = admit
+                await call.wait()
+                answer = unary_result(call.stream)
                 _check_size("grpc: received", answer, self._limits.answer_bytes_max)
                 return answer
             except EtcdError as error:

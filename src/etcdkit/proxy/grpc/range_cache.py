@@ -22,7 +22,7 @@ from etcdkit.client.rpc.request import ZERO_BYTE
 CACHE_SECONDS_MAX: Final = 1.0
 # As upstream.
 ENTRIES_MAX: Final = 2048
-# Larger responses are not stored: so all of them take 128 MiB at most.
+# Larger responses are not stored.
 ANSWER_BYTES_MAX: Final = 64 * 1024
 
 # The token, and the request in its serializable form.
@@ -43,11 +43,17 @@ class CachedRange:
         self.begun = 0  # The number of the latest read.
         self.answered = 0  # The number of the read that gave `answer`.
 
+    @property
+    def size_bytes(self) -> int:
+        return sum(map(len, (*self.name, self.key, self.end, self.answer or b"")))
+
 
 class RangeCache:
     """The cache. Invariant: every entry is in `_entries`, and in `_single` or `_ranges` by its keys."""
 
-    def __init__(self, get_time: Callable[[], float]) -> None:
+    def __init__(self, get_time: Callable[[], float], bytes_max: int = ENTRIES_MAX * ANSWER_BYTES_MAX) -> None:
+        self._bytes_max = bytes_max
+        self._bytes = 0  # Invariant: the sum over `_entries`.
         self._get_time = get_time
         self._entries: dict[Name, CachedRange] = {}  # The oldest one first.
         self._single: defaultdict[bytes, dict[CachedRange, None]] = defaultdict(dict)
@@ -68,15 +74,17 @@ class RangeCache:
 
     def begin(self, name: Name, key: bytes, end: bytes) -> tuple[CachedRange, int]:
         """Call this before a read is sent; `finish` stores the response unless a write came in between."""
-        entry = self._entries.pop(name, None) or CachedRange(name, key, end)
-        if len(self._entries) >= ENTRIES_MAX:
-            self._remove(next(iter(self._entries.values())))
+        entry = self._entries.pop(name, None)
+        if entry is None:
+            entry = CachedRange(name, key, end)
+            self._bytes += entry.size_bytes
         self._entries[name] = entry
         entry.begun += 1
         if end:
             self._ranges[entry] = None
         else:
             self._single[key][entry] = None
+        self._evict()
         return entry, entry.begun
 
     def finish(self, read: tuple[CachedRange, int], answer: bytes | None) -> None:
@@ -87,8 +95,10 @@ class RangeCache:
         if answer is None or len(answer) > ANSWER_BYTES_MAX:
             self._remove(entry)
         else:
+            self._bytes += len(answer) - len(entry.answer or b"")
             entry.answer, entry.answered = answer, number
             entry.expires_at = self._get_time() + CACHE_SECONDS_MAX
+            self._evict()
 
     def invalidate(self, key: bytes, end: bytes = b"") -> None:
         """Remove the responses that contain the key, or keys of the range: they may have changed."""
@@ -103,11 +113,17 @@ class RangeCache:
             self._remove(entry)
 
     def clear(self) -> None:
+        self._bytes = 0
         self._entries.clear()
         self._single.clear()
         self._ranges.clear()
 
+    def _evict(self) -> None:
+        while len(self._entries) > ENTRIES_MAX or self._bytes > self._bytes_max:
+            self._remove(next(iter(self._entries.values())))
+
     def _remove(self, entry: CachedRange) -> None:
+        self._bytes -= entry.size_bytes
         del self._entries[entry.name]
         if entry.end:
             del self._ranges[entry]

@@ -12,6 +12,7 @@ from starlette.routing import BaseRoute
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.base.urls import UrlError, parse_url, split_host_port
 from etcdkit.client.rpc.aio import AsyncRpcClient
@@ -22,15 +23,17 @@ from etcdkit.proxy.grpc.cluster import Registry
 from etcdkit.proxy.grpc.forwarding import Forwarding
 from etcdkit.proxy.grpc.http_app import ProxyHttp
 from etcdkit.proxy.grpc.keep_alive import KeepAliveProxy
-from etcdkit.proxy.grpc.kv import KvProxy, make_room_for_reads
+from etcdkit.proxy.grpc.kv import KvProxy
 from etcdkit.proxy.grpc.lease import LeaseProxy
 from etcdkit.proxy.grpc.members import DIAL_SECONDS_MAX, MemberChannels, MemberLimits
+from etcdkit.proxy.grpc.memory_plan import ProxyPlan
 from etcdkit.proxy.grpc.methods import build_methods
 from etcdkit.proxy.grpc.metrics import ProxyMetrics
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.proxy.grpc.security import SelfSigned, client_credentials, member_credentials
 from etcdkit.proxy.grpc.watch import WatchProxy
+from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc.server import GrpcServer, ServerLimits
 from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.http_bridge import AsgiApp, BridgedGrpc, HttpBridge
@@ -110,7 +113,10 @@ class GrpcProxy:
     def _build_grpc(self, members: MemberChannels, client: AsyncRpcClient) -> tuple[GrpcServer, ProxyMetrics]:
         settings, tasks = self._settings, self._tasks
         namespace = Namespace(settings.namespace.encode())
-        cache = RangeCache(self._loop.time)
+        limit_bytes = find_memory_limit()
+        plan = ProxyPlan(default_budget_bytes(limit_bytes), limit_bytes=limit_bytes)
+        budget = Budget(plan.budget_bytes, self._loop.call_soon, plan)
+        cache = RangeCache(self._loop.time, plan.cache_bytes)
         forwarding = Forwarding(members, tasks)
         watch = WatchProxy(members, namespace, cache, tasks)
         registry = None
@@ -126,8 +132,7 @@ class GrpcProxy:
             LeaseProxy(forwarding, namespace, cache),
             registry,
         )
-        server = GrpcServer(methods, loop=self._loop, limits=settings.client_limits, log=self._log)
-        make_room_for_reads(server.budget)
+        server = GrpcServer(methods, loop=self._loop, limits=settings.client_limits, log=self._log, budget=budget)
         self._stack.callback(server.close_gracefully)
         return server, ProxyMetrics(cache, watch)
 

@@ -10,8 +10,10 @@ Which shared watch a client's watch joins
   * The member has checked permissions when it created the shared watch, and they may have changed since. So a new
     watch joins only after a read with the client's token: a user without read permission for the range cannot join.
 
-If a client does not read, its watches leave the shared ones after BACKLOG_BYTES_MAX. Once it has read, they continue
-after the last event that it was sent. Upstream: server/proxy/grpcproxy/watch.go, watch_broadcast.go.
+If a client does not read, its watches leave the shared ones after BACKLOG_BYTES_MAX, or earlier if memory is short.
+Once it has read, they continue after the last event that it was sent.
+
+Upstream: server/proxy/grpcproxy/watch.go, watch_broadcast.go.
 """
 
 from __future__ import annotations
@@ -139,8 +141,11 @@ class WatchStream:
     def send(self, pieces: list[bytes], size: int) -> None:
         if self.call.write(pieces):
             return
+        accounts = self.call.accounts
+        # One large message fills the queue of a fast client, too.
+        lacks_room = self._unread_bytes > 0 and accounts is not None and not accounts.streams.allows(size)
         self._unread_bytes += size
-        if self._unread_bytes > BACKLOG_BYTES_MAX:
+        if lacks_room or self._unread_bytes > BACKLOG_BYTES_MAX:
             for watch in self._watches.values():
                 self._let_wait(watch)
 

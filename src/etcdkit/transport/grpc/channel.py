@@ -132,6 +132,7 @@ class ClientStream:
                     raise error
                 return None
             self._readable = self._loop.create_future()
+            self._running_call().resume_reading()
             await self._readable
         message = self._messages.popleft()
         if not self._messages:
@@ -141,6 +142,10 @@ class ClientStream:
     async def __aiter__(self) -> AsyncIterator[bytes]:
         while (message := await self.read()) is not None:
             yield message
+
+    def pause(self) -> None:
+        """Let the server wait until `read` needs more messages. So about one window of them is in memory."""
+        self._running_call().pause_reading()
 
     def cancel(self) -> None:
         """End the call at once."""

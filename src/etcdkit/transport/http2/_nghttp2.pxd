@@ -140,6 +140,7 @@ cdef class Stream:
     cdef readonly uint32_t refused_value
     cdef public object user
     cdef object handler                    # StreamHandler
+    cdef public object admit               # see client.Http2Stream
 
     cpdef metadata(self, bytes name)
     cdef int receive_plain(self, const uint8_t *data, size_t size) except -1

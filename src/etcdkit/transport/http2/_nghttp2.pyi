@@ -107,6 +107,7 @@ class Endpoint:
 
 class Stream:
     user: object
+    admit: Callable[[int], bool] | None
     may_stall: bool
     def __init__(self) -> None: ...
     @property

@@ -30,6 +30,9 @@ CONNECTION_LOST: Final = 0xFF
 class Http2Stream(Protocol):
     """One call. Its outcome is final when its handler gets `on_close`."""
 
+    # Gets the size of a message that begins to arrive, at least once. False refuses it as TOO_LARGE.
+    admit: Callable[[int], bool] | None
+
     @property
     def session(self) -> Http2Session: ...
     @property

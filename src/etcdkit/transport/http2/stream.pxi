@@ -141,7 +141,7 @@ cdef class Stream:
         self.partial_need = length
         self.partial_have = 0
         # grpc-go checks the size before the flag.
-        if length > self.session.endpoint.message_bytes_max:
+        if length > self.session.endpoint.message_bytes_max or (self.admit is not None and not self.admit(length)):
             return self.refuse(C_TOO_LARGE, <uint32_t>length)
         if p[0] > 1:
             return self.refuse(C_BAD_FLAG, p[0])

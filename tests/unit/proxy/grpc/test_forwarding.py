@@ -52,3 +52,27 @@ def test_a_stream_waits_for_its_client_and_ends_with_it() -> None:
             await until(lambda: member.streams[0].is_closed)
 
     asyncio.run(run())
+
+
+def test_large_messages_for_a_slow_client_wait_at_the_member():
+    async def run():
+        async with scripted_member() as member, open_members(member.address) as (members, tasks):
+            client = FakeCall(room=1)
+            client.path = SNAPSHOT_PATH
+            handler = Forwarding(members, tasks).stream().handler(client)
+            handler.on_message(b"")
+            await until(lambda: member.streams)
+            source = member.streams[0].call
+            for _ in range(40):
+                source.write(bytes(500_000))
+            source.finish()
+            for _ in range(100):  # enough round trips for all of them
+                await members.unary(KV_PUT.path, b"")
+            assert source.queued_bytes > 10_000_000
+
+            client.room = 99
+            handler.on_drain()
+            await until(lambda: client.status)
+            assert len(client.take()) == 40
+
+    asyncio.run(run())

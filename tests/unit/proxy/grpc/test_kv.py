@@ -15,7 +15,8 @@ from etcdkit.client.rpc.method import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RA
 from etcdkit.pb import kv_pb2 as kv
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.forwarding import Forwarding
-from etcdkit.proxy.grpc.kv import KvProxy, make_room_for_reads
+from etcdkit.proxy.grpc.kv import KvProxy
+from etcdkit.proxy.grpc.memory_plan import ProxyPlan
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.transport.flow.budget import Budget
@@ -50,33 +51,42 @@ def play(scenario: Callable[[ScriptedMember, Ask], Coroutine[None, None, None]],
     asyncio.run(run())
 
 
-def test_lists_of_unknown_size_are_forwarded_a_few_at_a_time() -> None:
-    async def scenario() -> None:
+def test_reads_that_wait_for_a_member_hold_no_memory():
+    async def scenario():
+        held = []
         async with scripted_member() as member, open_members(member.address) as (members, tasks):
             forwarding, budget = Forwarding(members, tasks), Budget(128 * MIB, asyncio.get_running_loop().call_soon)
-            make_room_for_reads(budget)
             method = forwarding.answering(KvProxy(forwarding, Namespace(b""), RangeCache(lambda: 0.0)).range)
-            request, waits = build.range_request(b"a", prefix=True).SerializeToString(), []
-            for _ in range(2):
-                calls = [ProxiedCall(KV_RANGE.path, request) for _ in range(200)]
-                for call in calls:
-                    call.accounts = budget.common
-                await asyncio.gather(*[ask(method, call) for call in calls])
-                waits.append(sum(pool.waited_total for pool in budget.pools))
+            member.answers[KV_RANGE.path] = lambda message: held.append(bool(in_use(budget))) or b"small"
+            request = build.range_request(b"a", prefix=True).SerializeToString()
+            calls = [ProxiedCall(KV_RANGE.path, request) for _ in range(200)]
+            for call in calls:
+                call.accounts = budget.common
+            await asyncio.gather(*[ask(method, call) for call in calls])
 
-            assert waits == [198, 198] and not in_use(budget)
+        assert held == [False] * 200
 
     asyncio.run(scenario())
 
 
-def test_slow_clients_delay_only_lists_that_are_large():
+def test_the_plan_of_a_proxy_fits_into_its_limit():
+    plan = ProxyPlan(128 * MIB, limit_bytes=512 * MIB)
+
+    assert sum(plan.pool_bytes.values()) == plan.budget_bytes
+    assert sum(plan.parts.values()) <= plan.limit_bytes
+
+
+@pytest.mark.parametrize("implementation", ["nghttp2", "h2"])
+def test_slow_clients_delay_only_lists_that_are_large(implementation, monkeypatch):
+    monkeypatch.setenv("ETCDKIT_HTTP2", implementation)
+    sizes = [3 * MIB, 3 * MIB + 1]  # the list grows while it waits
+
     async def scenario():
         limits = replace(LIMITS, answer_bytes_max=4 * MIB)
         async with scripted_member() as member, open_members(member.address, limits=limits) as (members, tasks):
             forwarding, budget = Forwarding(members, tasks), Budget(64 * MIB, asyncio.get_running_loop().call_soon)
-            make_room_for_reads(budget)
             method = forwarding.answering(KvProxy(forwarding, Namespace(b""), RangeCache(lambda: 0.0)).range)
-            member.answers[KV_RANGE.path] = lambda message: bytes(3 * MIB if b"large" in message else 10)
+            member.answers[KV_RANGE.path] = lambda message: bytes(sizes.pop(0) if b"large" in message else 10)
 
             async def list_size(prefix):
                 call = ProxiedCall(KV_RANGE.path, build.range_request(prefix, prefix=True).SerializeToString())
@@ -89,7 +99,7 @@ def test_slow_clients_delay_only_lists_that_are_large():
 
             assert await list_size(b"small") == 10 and not large.done()
             release()
-            assert await large == 3 * MIB and not in_use(budget)
+            assert await large == 3 * MIB + 1 and not in_use(budget)
 
     asyncio.run(scenario())
 

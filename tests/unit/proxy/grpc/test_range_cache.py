@@ -101,3 +101,11 @@ def test_a_read_from_before_a_write_does_not_fill_the_entry_of_a_later_one():
     assert cache.find(NAME) is None
     cache.finish(late, b"new")
     assert cache.find(NAME) == b"new"
+
+
+def test_the_oldest_responses_go_when_the_bytes_are_used_up():
+    cache = RangeCache(Clock(), bytes_max=2500)
+    for key in (b"a", b"b", b"b", b"c"):
+        cache.finish(cache.begin((b"", key), key, b""), bytes(1000))
+
+    assert [cache.find((b"", key)) is not None for key in (b"a", b"b", b"c")] == [False, True, True]

@@ -19,6 +19,7 @@ from etcdkit.state.watch.watchable_store import ID_IS_TAKEN
 from tests.patience import until
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.proxy.grpc.scripted_member import ScriptedMember, ScriptedStream, open_members, scripted_member
+from tests.unit.transport.flow.by_hand import ByHand, fill
 
 
 class Client:
@@ -209,13 +210,20 @@ def test_without_a_leader_only_those_fail_that_asked_for_it() -> None:
     play(scenario)
 
 
-def test_a_client_that_does_not_read_goes_on_where_it_stopped() -> None:
+@pytest.mark.parametrize("is_memory_short", [False, True])
+def test_a_client_that_does_not_read_goes_on_where_it_stopped(is_memory_short) -> None:
     async def scenario(member: ScriptedMember, proxy: WatchProxy) -> None:
         quick, slow = Client(proxy), Client(proxy, room=0)
         quick.create()
         slow.create()
         stream = await confirmed(member)
-        large = bytes(BACKLOG_BYTES_MAX // 2 + 1)
+        large = bytes(BACKLOG_BYTES_MAX // (8 if is_memory_short else 2) + 1)
+        if is_memory_short:
+            budget = ByHand().budget
+            await until(lambda: slow.call.written)
+            slow.stream.on_drain()
+            slow.call.accounts = budget.common
+            fill(budget, "streams")
         for revision in (6, 7, 8):
             stream.send(events(revision, value=large))
         await quick.read(4)

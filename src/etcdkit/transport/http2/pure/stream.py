@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final
 
 from h2.errors import ErrorCodes
@@ -36,6 +36,7 @@ class PureStream:
         self.error = 0
         self.expired = False
         self.unprocessed = False
+        self.admit: Callable[[int], bool] | None = None
         self.refusal = 0
         self.refused_value = 0
         self._handler: StreamHandler | None = handler  # None once the call is over
@@ -150,7 +151,7 @@ class PureStream:
             return None
         flag, size = PREFIX.unpack_from(self._received)
         end = PREFIX.size + size
-        if size > self.session.endpoint.message_bytes_max:
+        if size > self.session.endpoint.message_bytes_max or (self.admit is not None and not self.admit(size)):
             self._refuse(TOO_LARGE, size)
         elif flag > 1:
             self._refuse(BAD_FLAG, flag)
