@@ -1,11 +1,12 @@
 """The stable log: the interface that raft reads, and its implementation in memory.
 
-    compacted ... | first_index ... offset | offset+1 ... last_index
-                    recovered                entries
+    compacted ... | first_index ... spilled_index | ... offset | offset+1 ... last_index
+                    spilled                         recovered    entries
 
 Rules
   * Entries are contiguous: entry number i of the list has index offset + 1 + i.
   * The recovered entries are the committed ones that a start found. Their sequence may read them from disk on demand.
+  * The spilled entries are applied ones that only followers need. If they cannot be read, they count as compacted.
   * The term before `first_index` is known, so a follower whose log ends exactly there can still receive appends.
   * Only entries that are on disk may be appended here: raft treats everything in it as durable.
   * A `LogError` is a normal answer: the position is not in the log.
@@ -18,9 +19,9 @@ Upstream: raft/storage.go.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import chain
-from typing import Protocol
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple, Protocol
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Snapshot
@@ -50,6 +51,15 @@ class Storage(Protocol):
         """Return the newest snapshot, or raise SnapshotTemporarilyUnavailable."""
 
 
+class SpilledPiece(NamedTuple):
+    """Consecutive entries of one term that are not in memory."""
+
+    first_index: int
+    last_index: int
+    term: int
+    read: Callable[[], list[Entry]]  # raises LogCompacted
+
+
 class MemoryStorage:
     """The stable log in memory; the WAL holds the same on disk."""
 
@@ -60,6 +70,8 @@ class MemoryStorage:
         "_offset",
         "_offset_term",
         "_recovered",
+        "_spilled",
+        "_spilled_index",
         "_compacted",
         "_compacted_term",
     )
@@ -70,7 +82,9 @@ class MemoryStorage:
         self._entries: list[Entry] = []  # Invariant: indexes offset+1, offset+2, ...
         self._offset = 0
         self._offset_term = 0
-        self._recovered: Sequence[Entry] = ()  # Invariant: indexes compacted+1 ... offset
+        self._recovered: Sequence[Entry] = ()  # Invariant: indexes spilled_index+1 ... offset
+        self._spilled: list[SpilledPiece] = []  # Invariant: ascending; they cover compacted+1 ... spilled_index
+        self._spilled_index = 0
         self._compacted = 0
         self._compacted_term = 0
 
@@ -93,6 +107,10 @@ class MemoryStorage:
     def first_index(self) -> int:
         return self._compacted + 1
 
+    def spilled_index(self) -> int:
+        """Return the index of the last entry that is spilled or compacted."""
+        return self._spilled_index
+
     def last_index(self) -> int:
         return self._offset + len(self._entries)
 
@@ -111,7 +129,9 @@ class MemoryStorage:
             raise LogCompacted
         if index == self._compacted:
             return self._compacted_term
-        return self._recovered[index - self._compacted - 1].term
+        if index <= self._spilled_index:
+            return self._spilled[self._count_pieces_before(index)].term
+        return self._recovered[index - self._spilled_index - 1].term
 
     def entries(self, lo: int, hi: int, max_size: int = NO_LIMIT) -> list[Entry]:
         offset = self._offset
@@ -120,22 +140,38 @@ class MemoryStorage:
         if hi > offset + len(self._entries) + 1:
             raise InvariantError(f"entries' hi({hi}) is out of bound lastindex({self.last_index()})")
         if lo <= offset:
-            return self._read_recovered(lo, hi, max_size)
+            return self._read_stored(lo, hi, max_size)
         if not self._entries:
             raise LogUnavailable
         return take_within(self._entries, lo - offset - 1, hi - offset - 1, max_size)
 
-    def _read_recovered(self, lo: int, hi: int, max_size: int) -> list[Entry]:
+    def _read_stored(self, lo: int, hi: int, max_size: int) -> list[Entry]:
         """Take entries one by one, so that little more than `max_size` is read."""
-        recovered = self._recovered[lo - self._compacted - 1 : hi - self._compacted - 1]
         taken: list[Entry] = []
         size = 0
-        for entry in chain(recovered, self._entries[: max(0, hi - self._offset - 1)]):
+        for entry in self._iterate(lo, hi):
             size += entry_size(entry)
             if taken and size > max_size:
                 break
             taken.append(entry)
         return taken
+
+    def _iterate(self, lo: int, hi: int) -> Iterator[Entry]:
+        while lo < hi and lo <= self._spilled_index:
+            piece = self._spilled[self._count_pieces_before(lo)]
+            try:
+                entries = piece.read()
+            except LogCompacted:
+                self.compact(piece.last_index)
+                raise
+            yield from entries[lo - piece.first_index : hi - piece.first_index]
+            lo = piece.last_index + 1
+        if lo < hi:
+            yield from self._recovered[lo - self._spilled_index - 1 : hi - self._spilled_index - 1]
+            yield from self._entries[: max(0, hi - self._offset - 1)]
+
+    def _count_pieces_before(self, index: int) -> int:
+        return bisect_left(self._spilled, index, key=lambda piece: piece.last_index)
 
     def append(self, entries: list[Entry]) -> None:
         """Add `entries`; they replace all existing ones from their first index on."""
@@ -160,7 +196,8 @@ class MemoryStorage:
         self._snapshot = snapshot
         self._entries = []
         self._recovered = ()
-        self._offset = self._compacted = snapshot.index
+        self._spilled = []
+        self._offset = self._spilled_index = self._compacted = snapshot.index
         self._offset_term = self._compacted_term = snapshot.term
 
     def create_snapshot(self, index: int, conf_state: ConfState | None, data: bytes) -> Snapshot:
@@ -175,17 +212,34 @@ class MemoryStorage:
         return self._snapshot
 
     def compact(self, index: int) -> list[Entry]:
-        """Drop the entries up to and including `index`, which must be applied. Return all but the recovered ones."""
+        """Drop the entries up to and including `index`, which must be applied. Return those that were in memory."""
         if index <= self._compacted:
             raise LogCompacted
         if index > self.last_index():
             raise InvariantError(f"compact {index} is out of bound lastindex({self.last_index()})")
         self._compacted_term = self.term(index)
-        self._recovered = self._recovered[index - self._compacted :]
         self._compacted = index
+        del self._spilled[: self._count_pieces_before(index + 1)]
+        return self._unload(index, self._compacted_term) if index > self._spilled_index else []
+
+    def spill(self, pieces: list[SpilledPiece]) -> list[Entry]:
+        """Replace applied entries by their copies in `pieces`. Return those that were in memory."""
+        dropped: list[Entry] = []
+        for piece in pieces:
+            if piece.last_index <= self._spilled_index:  # it was compacted while it was written
+                continue
+            if piece.first_index > self._spilled_index + 1 or piece.term != self.term(piece.last_index):
+                raise InvariantError(f"{piece} does not continue the log after {self._spilled_index}")
+            self._spilled.append(piece)
+            dropped += self._unload(piece.last_index, piece.term)
+        return dropped
+
+    def _unload(self, index: int, term: int) -> list[Entry]:
+        self._recovered = self._recovered[index - self._spilled_index :]
+        self._spilled_index = index
         if index <= self._offset:
             return []
-        self._offset_term = self._compacted_term
+        self._offset_term = term
         dropped = self._entries[: index - self._offset]
         del self._entries[: len(dropped)]
         self._offset = index

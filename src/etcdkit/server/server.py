@@ -434,6 +434,7 @@ class Server:
         """Sync everything to disk and close the files."""
         self.passwords.close()
         self.environment.disk.close()
+        self.snapshots.close()
         wal = self.recovered.wal
         try:
             commit = wal.encode_commit(self.raft.applied_index) if not self.raft_loop.has_failed else None

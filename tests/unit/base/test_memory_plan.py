@@ -18,11 +18,10 @@ def test_the_pools_fit_into_the_budget(budget_bytes):
     assert 0.93 * budget_bytes < sum(MemoryPlan(budget_bytes).pool_bytes.values()) <= budget_bytes
 
 
-@pytest.mark.parametrize(("factor", "expected_mib"), [(0.1, [16, 64, 128]), (4, [64, 256, 256])])
+@pytest.mark.parametrize(("factor", "expected_mib"), [(0.1, 16), (4, 64)])
 def test_the_catchup_flag_only_raises_the_limits_of_the_log(factor, expected_mib):
     plan = MemoryPlan(128 * MIB, catchup_factor=factor)
-    sizes = [plan.catchup_log_bytes, plan.follower_log_bytes, plan.transfer_log_bytes]
-    assert [size / MIB for size in sizes] == expected_mib
+    assert plan.catchup_log_bytes == expected_mib * MIB
 
 
 def add_up(limit_mib, budget_bytes=0):
@@ -59,7 +58,6 @@ def test_the_manual_has_the_shares_of_the_plan():
     rows = [f"| `{pool}` | {size // (2 * MIB)}/16" for pool, size in small.pool_bytes.items()]
     for text, name in [
         ("applied Raft entries", "catchup_log_bytes"),
-        ("follower lags", "follower_log_bytes"),
         ("write buffers", "write_buffer_bytes"),
     ]:
         share = Fraction(getattr(small, name), small.budget_bytes)

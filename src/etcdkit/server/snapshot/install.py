@@ -27,6 +27,7 @@ from typing import Final
 from etcdkit.base.disk_space import is_no_space
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.tasks import run_in_turns
 from etcdkit.pb.raft_values import HardState, Snapshot
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.effects import Write
@@ -110,8 +111,7 @@ class SnapshotInstaller:
         except BaseException:
             job.cancel()
             raise
-        for _ in freeing:
-            await asyncio.sleep(0)
+        await run_in_turns((step for step in freeing), "snapshots")
         # The database of Go's etcd can have a lower index than its snapshot. A restart needs the file until the commit.
         await wait_job(self._backend, lambda: self._backend.committed_index >= snapshot.index)
         await self._disk.run(partial(self._remove_files, snapshot.index))

@@ -4,9 +4,10 @@
 
 Rules
   * Every 100 applied entries, the log is cut down to the catch-up entries, and to a limit in bytes.
-  * The leader keeps more for a connected follower that is behind, up to a larger limit or `--snapshot-count`.
-    Under load the catch-up entries last for a fraction of a second, and a stall of its disk must not cost a snapshot.
-  * What a follower needs after the snapshot that it gets (`send.py`) stays, up to the size of the memory budget.
+  * The leader keeps more for a connected follower that is behind, up to `--snapshot-count`. Under load the catch-up
+    entries last for a fraction of a second, and a stall of its disk must not cost a snapshot.
+  * What a follower needs after the snapshot that it gets (`send.py`) stays, whatever that flag says.
+  * What stays for followers beyond the limit in bytes goes to disk (`log_spill.py`), which has a limit of its own.
 
 Upstream: EtcdServer.snapshotIfNeededAndCompactRaftLog (3.6), which counts only entries and does not look at followers.
 """
@@ -24,6 +25,7 @@ from etcdkit.pb.raft_values import ConfState, Entry
 from etcdkit.raft.sizes import payload_size
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.settings import CATCHUP_ENTRIES_DEFAULT
+from etcdkit.server.snapshot.log_spill import LogSpill
 
 # The log is compacted after so many entries (upstream's memorySnapshotCount), or so many bytes.
 STEP_ENTRIES: Final = 100
@@ -32,6 +34,9 @@ STEP_BYTES: Final = 2 << 20
 ENTRY_BYTES: Final = 150
 # Removed entries that are freed in one turn: 5,000 large transactions at once took 140 ms.
 FREED_ENTRIES_MIN: Final = 200
+# If a link is faster than the writes, less than the store's size is written during a transfer. Small entries count
+# about three times their size on the wire (ENTRY_BYTES), and the installation takes time, too.
+KEPT_STORES_MAX: Final = 4
 
 
 class _Mark(NamedTuple):
@@ -47,26 +52,29 @@ class LogCompactor:
     def __init__(
         self,
         storage: MemoryStorage,
+        spill: LogSpill,
         *,
         catchup_entries: int,
         budget_bytes: int,
         follower_indexes: Callable[[], list[int]],
-        is_log_needed: Callable[[int, bool], bool],
+        is_log_needed: Callable[[int], bool],
+        store_bytes: Callable[[], int],
         schedule: Callable[[], None],
         log: logging.Logger,
     ) -> None:
         """`follower_indexes`: for each connected follower, the index after which it needs the log.
 
         `is_log_needed`: whether a follower needs the log up to an index, to continue after the snapshot that it gets.
-        Its second argument says whether the log is within the limit for followers.
         `schedule` starts another turn, which calls `poll`.
         """
         self._storage = storage
         self._catchup_entries = catchup_entries
         plan = MemoryPlan(budget_bytes, catchup_factor=catchup_entries / CATCHUP_ENTRIES_DEFAULT)
         self._catchup_bytes = plan.catchup_log_bytes
-        self._follower_bytes = plan.follower_log_bytes
-        self._transfer_bytes = plan.transfer_log_bytes
+        self._kept_bytes_min = max(budget_bytes, 4 * self._catchup_bytes)
+        self._store_bytes = store_bytes
+        self._spill = spill
+        self._has_spilled = False
         self._log = log
         self._follower_indexes = follower_indexes
         self._is_log_needed = is_log_needed
@@ -74,7 +82,7 @@ class LogCompactor:
         self._counted_index = storage.first_index() - 1
         self.total_bytes = 0  # of all entries that were applied since the start
         self._is_step_complete = False
-        # Invariant: ascending, one for each step; the first one is before the first entry of the log.
+        # Invariant: ascending, one for each step or spill; the first one is before the first entry of the log.
         self._marks = [_Mark(self._counted_index, 0)]
         self._dropped: list[Entry] = []  # removed from the log, and not freed yet
 
@@ -84,11 +92,19 @@ class LogCompactor:
         if self._is_step_complete:
             self._is_step_complete = False
             self._compact_step(applied_index, conf_state)
+        if self._has_spilled:
+            self._spill.release()
         if self._dropped:
             # More if there are many: under load, a turn brings a thousand new entries.
             del self._dropped[-max(FREED_ENTRIES_MIN, len(self._dropped) // 32) :]
             if self._dropped:
                 self._schedule()
+
+    def recheck_spilled(self) -> None:
+        """Compact at the next `poll` if entries are on disk. Without writes, they would stay there for ever."""
+        if self._storage.spilled_index() >= self._storage.first_index():
+            self._is_step_complete = True
+            self._schedule()
 
     def maybe_compact_behind(self, snapshot_index: int, conf_state: ConfState) -> int | None:
         """Keep only the catch-up entries before a snapshot on disk. Return the last removed index, if there is one."""
@@ -124,11 +140,36 @@ class LogCompactor:
         if index <= offset:
             return
         # A follower that is behind the whole log gets a snapshot anyway.
-        slowest = min((needed for needed in self._follower_indexes() if needed >= offset), default=index)
-        if slowest < index:
-            index = max(slowest, self._index_within(self._follower_bytes))
+        needed = [each for each in self._follower_indexes() if offset <= each < index]
+        if needed:
+            lowest = self._index_within(self._kept_bytes_max())
+            needed = [each for each in needed if each >= lowest]
         self._describe_state(applied_index, conf_state)
-        self._maybe_compact(index)
+        self._maybe_compact(min(needed, default=index))
+        self._spill_excess()
+
+    def _kept_bytes_max(self) -> int:
+        return self._kept_bytes_min + KEPT_STORES_MAX * self._store_bytes()
+
+    def _spill_excess(self) -> None:
+        marks = self._marks
+        first = self._find_mark(self._storage.spilled_index())
+        last = self._find_mark(self._index_within(self._catchup_bytes))
+        if self._spill.is_busy or marks[last].total_bytes - marks[first].total_bytes < STEP_BYTES:
+            return
+        self._has_spilled = True
+        self._spill.begin(marks[last].last_index, self._on_spilled)
+        del marks[first + 1 : last]
+
+    def _on_spilled(self, dropped: list[Entry]) -> None:
+        self._dropped += dropped
+        self._spill.release()  # under load, the spill is never idle in `poll`
+        self._is_step_complete = True  # more may be due by now
+        self._schedule()
+
+    def _find_mark(self, index: int) -> int:
+        """Return the position of the last mark up to `index`."""
+        return bisect_left(self._marks, index + 1, key=lambda mark: mark.last_index) - 1
 
     def _index_within(self, bytes_max: int) -> int:
         """Return the first mark's index after which the applied entries have at most `bytes_max`."""
@@ -145,16 +186,15 @@ class LogCompactor:
         """Remove the entries up to `index`; return False if they must stay."""
         if index < self._storage.first_index():
             return True
-        size = self.total_bytes - self._marks[0].total_bytes
-        if not is_forced and self._is_log_needed(index, size <= self._follower_bytes):
-            if size <= self._transfer_bytes:
+        if not is_forced and self._is_log_needed(index):
+            first = self._marks[self._find_mark(self._storage.first_index() - 1)]
+            if self.total_bytes - first.total_bytes <= self._kept_bytes_max():
                 return False
             log_warn(
                 self._log,
-                "writes during a snapshot transfer exceed the memory budget; the follower needs another snapshot",
-                limit_bytes=self._transfer_bytes,
+                "writes are faster than a follower catches up; it needs another snapshot",
+                limit_bytes=self._kept_bytes_max(),
             )
         self._dropped += self._storage.compact(index)
-        passed = bisect_left(self._marks, index + 1, key=lambda mark: mark.last_index)
-        del self._marks[: passed - 1]
+        del self._marks[: self._find_mark(index)]
         return True

@@ -24,6 +24,7 @@ from typing import Final, NamedTuple, Protocol
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.tasks import wait_for_turn
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.replay import LogReplay
@@ -35,13 +36,13 @@ from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.maintenance_rules import Task
 from etcdkit.transport.peer.snapshot_post import SnapshotDatabase
 
-# The log is kept in memory, so a follower has only a limited time to catch up: upstream's releaseDelayAfterSnapshot,
-# and more for a large file. The rate is half of what two busy cores reach with five million keys.
+# How long an installation is expected to take: upstream's releaseDelayAfterSnapshot, and more for a large file.
+# The rate is half of what two busy cores reach with five million keys.
 CATCH_UP_SECONDS: Final = 30.0
 INSTALL_BYTES_PER_SECOND: Final = 10_000_000
 # A follower on an overloaded machine needs longer, and would be too late again after each further snapshot. So it gets
-# this many times as long, while the log takes little memory.
-SMALL_LOG_TIME_FACTOR: Final = 20
+# this many times as long, before the log is dropped. After the installation, it has as long as it needs.
+PATIENCE_FACTOR: Final = 20
 # The pause before an attempt, by the number of refusals in a row. A follower without room refuses each snapshot, and
 # each export costs a commit and a process.
 RETRY_SECONDS: Final = (0.0, 0.0, 1.0, 2.0, 4.0)
@@ -98,13 +99,27 @@ class SnapshotSender:
         self._received: dict[int, _Received] = {}  # by the id of the follower
         self._refusals: Counter[int] = Counter()  # in a row, by the id of the follower
 
-    def is_log_needed(self, index: int, is_log_small: bool = False) -> bool:
+    def is_log_needed(self, index: int) -> bool:
         """Return whether a follower that gets a snapshot, or has just got one, needs entries up to `index`."""
-        # Until a new member has installed the snapshot, it refuses our streams: it often seems not connected.
-        return self.in_flight > 0 or any(
-            match < index and (is_installing or self._transport.active_since(member_id) is not None)
-            for member_id, match, is_installing in self._catching_up(SMALL_LOG_TIME_FACTOR if is_log_small else 1)
-        )
+        if self.in_flight:
+            return True
+        return any(self._still_needs(member_id, index) for member_id in self._received)
+
+    def _still_needs(self, member_id: int, index: int) -> bool:
+        received, progress = self._received[member_id], self._raft.status().progress.get(member_id)
+        if progress is None or progress.match >= index:
+            return False
+        if progress.match < received.snapshot_index:
+            # Until a new member has installed the snapshot, it refuses our streams: it often seems not connected.
+            return self._clock() < received.sent_at + PATIENCE_FACTOR * received.catch_up_seconds
+        return self._transport.active_since(member_id) is not None
+
+    def forget_caught_up(self, catchup_entries: int) -> None:
+        """Treat the followers that have caught up after their snapshot like all others. Call it now and then."""
+        for member_id, received in list(self._received.items()):
+            is_recent = self._clock() < received.sent_at + PATIENCE_FACTOR * received.catch_up_seconds
+            if not is_recent and not self._still_needs(member_id, self._raft.applied_index - catchup_entries):
+                del self._received[member_id]
 
     def follower_indexes(self) -> list[int]:
         """Return, for each connected follower of this leader, the index after which it needs the log."""
@@ -116,15 +131,13 @@ class SnapshotSender:
 
     def is_copying(self) -> bool:
         """Return whether a snapshot is being exported, sent, or installed by a follower."""
-        return self.in_flight > 0 or any(is_installing for _, _, is_installing in self._catching_up())
+        return self.in_flight > 0 or any(map(self._is_installing, self._received))
 
-    def _catching_up(self, time_factor: int = 1) -> Iterator[tuple[int, int, bool]]:
-        """Yield id, last index and whether it still installs, for each follower that has just got a snapshot."""
-        for member_id, received in self._received.items():
-            is_recent = self._clock() < received.sent_at + time_factor * received.catch_up_seconds
-            progress = self._raft.status().progress.get(member_id) if is_recent else None
-            if progress is not None:
-                yield member_id, progress.match, progress.match < received.snapshot_index
+    def _is_installing(self, member_id: int) -> bool:
+        received = self._received[member_id]
+        is_recent = self._clock() < received.sent_at + received.catch_up_seconds
+        progress = self._raft.status().progress.get(member_id) if is_recent else None
+        return progress is not None and progress.match < received.snapshot_index
 
     async def send(self, message: Message) -> None:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""
@@ -187,7 +200,7 @@ class SnapshotSender:
             if moment is None:
                 raise JobError("this member is getting a snapshot itself")
             while not moment.step():
-                await asyncio.sleep(0)
+                await wait_for_turn("snapshots")
         except BaseException:
             export.close()
             raise

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from pathlib import Path
 from typing import Final
 
 from etcdkit.base.tasks import TaskOwner
@@ -26,6 +27,7 @@ from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.log_compaction import LogCompactor
+from etcdkit.server.snapshot.log_spill import LogSpill
 from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.apply.state_machine import StateMachine
@@ -72,15 +74,11 @@ class Snapshots:
             clock=environment.loop.time,
             log=environment.log,
         )
-        self._log_compactor = LogCompactor(
-            raft_storage,
-            catchup_entries=settings.entries_kept,
-            budget_bytes=settings.budget_bytes,
-            follower_indexes=self._sender.follower_indexes,
-            is_log_needed=self._sender.is_log_needed,
-            schedule=raft_loop.schedule,
-            log=environment.log,
+        self._catchup_entries = settings.entries_kept
+        self._spill = LogSpill(
+            raft_storage, environment.disk, lambda: Path(recovered.snapshotter.directory), environment.log
         )
+        self._log_compactor = self._make_compactor(environment, settings, backend, raft_storage, raft_loop)
         self._creator = _make_creator(
             environment, settings, recovered, backend, state, raft, raft_loop, self._log_compactor
         )
@@ -99,6 +97,26 @@ class Snapshots:
         if backend.committed_index >= recovered.snapshot.index:
             # Left by an earlier run. They would take the room of the next snapshot.
             recovered.snapshotter.release_snap_dbs(_ABOVE_ALL_INDEXES)
+
+    def _make_compactor(
+        self,
+        environment: Environment,
+        settings: ServerSettings,
+        backend: ServerBackend,
+        raft_storage: MemoryStorage,
+        raft_loop: RaftLoop,
+    ) -> LogCompactor:
+        return LogCompactor(
+            raft_storage,
+            self._spill,
+            catchup_entries=settings.entries_kept,
+            budget_bytes=settings.budget_bytes,
+            follower_indexes=self._sender.follower_indexes,
+            is_log_needed=self._sender.is_log_needed,
+            store_bytes=backend.size_bytes,
+            schedule=raft_loop.schedule,
+            log=environment.log,
+        )
 
     @property
     def is_busy(self) -> bool:
@@ -139,8 +157,14 @@ class Snapshots:
         self._sender.note_donated(message, size_bytes)
 
     def purge(self) -> None:
-        """Remove the oldest files beyond --max-wals and --max-snapshots."""
+        """Remove the oldest files beyond --max-wals and --max-snapshots, and entries that no follower needs."""
         self._creator.purge()
+        self._sender.forget_caught_up(self._catchup_entries)
+        self._log_compactor.recheck_spilled()
+
+    def close(self) -> None:
+        """Call it after the disk thread has ended."""
+        self._spill.close()
 
     # -- called by the raft loop
 

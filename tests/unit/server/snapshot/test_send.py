@@ -305,12 +305,35 @@ def test_the_log_is_not_kept_for_ever_for_a_follower_that_does_not_catch_up(tmp_
             await task
 
             leader.now = CATCH_UP_SECONDS
-            assert leader.sender.is_log_needed(1), "the size of the file gives more time"
+            assert leader.sender.is_copying(), "the size of the file gives more time"
             leader.now += 1
-            assert not leader.sender.is_log_needed(1)
-            assert leader.sender.is_log_needed(1, is_log_small=True), "a starved follower must not start over"
+            leader.sender.forget_caught_up(0)
+            assert leader.sender.is_log_needed(1), "a starved follower must not start over"
             leader.now *= 20
-            assert not leader.sender.is_log_needed(1, is_log_small=True)
+            assert not leader.sender.is_log_needed(1)
+
+    run(scenario())
+
+
+def test_after_the_installation_the_log_is_kept_until_the_follower_has_caught_up(tmp_path):
+    async def scenario():
+        async with open_leader(tmp_path) as leader:
+            member, sender = leader.member, leader.sender
+            task = leader.begin()
+            await leader.wait_carried(1)
+            leader.network.done[0](True)
+            await task
+            index = member.raft.last_index
+            member.raft_loop.receive(
+                Message(MSG_APP_RESP, member.member_id, FOLLOWER.id, member.raft.term, index=index)
+            )
+            await member.put(11)
+            leader.now = 1000 * CATCH_UP_SECONDS
+
+            sender.forget_caught_up(5)
+            assert sender.is_log_needed(index + 1)
+            sender.forget_caught_up(20)
+            assert not sender.is_log_needed(index + 1)
 
     run(scenario())
 

@@ -1,0 +1,36 @@
+"""Seeds in which a leader keeps so few bytes in memory that followers get their entries from its temporary files."""
+
+from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.server.snapshot import log_compaction, log_spill
+from etcdkit.sim.__main__ import describe_failure
+from etcdkit.sim.run import run_seed
+from etcdkit.sim.wal import VirtualSnapshotter
+from etcdkit.storage.spill_file import SpillFile
+
+SEEDS = 4
+
+
+def test_no_seed_finds_a_fault(tmp_path, monkeypatch):
+    files, reads = [], []
+
+    class CountedFile(SpillFile):
+        def __init__(self, folder):
+            super().__init__(folder)
+            files.append(self)
+
+        def read(self, extent):
+            reads.append(extent)
+            return super().read(extent)
+
+    monkeypatch.setattr(MemoryPlan, "catchup_log_bytes", 300)
+    monkeypatch.setattr(log_compaction, "STEP_BYTES", 300)
+    monkeypatch.setattr(log_spill, "FILE_BYTES_MIN", 1000)
+    monkeypatch.setattr(log_spill, "SpillFile", CountedFile)
+    monkeypatch.setattr(VirtualSnapshotter, "directory", tmp_path, raising=False)
+
+    for seed in range(SEEDS):
+        outcome = run_seed(seed)
+        while files:  # a simulated crash closes nothing
+            files.pop().close()
+        assert not outcome.fault, describe_failure(outcome)
+    assert len(reads) > SEEDS
