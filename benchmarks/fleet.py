@@ -34,6 +34,9 @@ REST_SECONDS: Final = 3 * RENEWAL_SECONDS
 RESTART_SECONDS: Final = 10.0
 # With the last RESTART_SECONDS, long enough for a lease to expire.
 TAIL_SECONDS: Final = 10.0
+# Go's scheduler and garbage collector stall all clients of a process together. With 2,000 in one, responses lay unread
+# for over 10 s while the members were idle.
+PROCESS_CLIENTS_MAX: Final = 500
 # Clients, and the keep-alives of each.
 KEEP_ALIVE_LOADS: Final = ((64, 300), (1, 2000))
 
@@ -176,29 +179,34 @@ def build_client(bench: Workbench) -> Path:
 
 
 @contextmanager
-def ready_clients(program: Path, load: str, members: Sequence[Member], *counts: int) -> Iterator[Callable[[], Counter[str]]]:
+def ready_clients(
+    program: Path, load: str, members: Sequence[Member], clients: int, *counts: int
+) -> Iterator[Callable[[], Counter[str]]]:
     """Connect the clients. Yield a function that lets them finish, and returns the failures by cause."""
     endpoints = ",".join(f"https://{member.address}" for member in members)
-    command = [str(program), load, endpoints, *members[0].access.tls_files, *map(str, counts)]
+    command = [str(program), load, endpoints, *members[0].access.tls_files]
     log_path = program.with_suffix(".log")
-    with log_path.open("wb") as log:
-        process = start_process(command, log=log, piped=True)
+    processes: list[subprocess.Popen[bytes]] = []
 
-    def read_line() -> bytes:
-        assert process.stdout is not None
-        line: bytes = process.stdout.readline()
-        if not line:
-            raise BenchError(f"the clients have exited: {log_path.read_text()[:300]}")
-        return line
+    def read_lines() -> Iterator[bytes]:
+        for process in processes:
+            assert process.stdout is not None
+            line = process.stdout.readline()
+            if not line:
+                raise BenchError(f"the clients have exited: {log_path.read_text()[:300]}")
+            yield line
 
     def finish() -> Counter[str]:
-        assert process.stdin is not None
-        if process.poll() is None:
-            os.write(process.stdin.fileno(), b"\n")
-        return Counter(json.loads(read_line()))
+        for process in processes:
+            assert process.stdin is not None
+            if process.poll() is None:
+                os.write(process.stdin.fileno(), b"\n")
+        return sum((Counter(json.loads(line)) for line in read_lines()), Counter())
 
-    try:
-        read_line()
+    with log_path.open("wb") as log, ExitStack() as running:
+        for first in range(0, clients, PROCESS_CLIENTS_MAX):
+            share = min(PROCESS_CLIENTS_MAX, clients - first)
+            processes.append(start_process([*command, str(share), *map(str, counts)], log=log, piped=True))
+            running.callback(end_process, processes[-1])
+        list(read_lines())
         yield finish
-    finally:
-        end_process(process)

@@ -13,6 +13,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"runtime"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,8 +30,9 @@ import (
 
 const (
 	leaseSeconds = 15
+	gcPercent    = 300
 	// Clients begin one after the other, so their keep-alives do not all come at once.
-	startPause = 2500 * time.Microsecond
+	startPause = 10 * time.Millisecond
 	stallTime  = time.Second
 	// The TTL begins in clientv3 a moment before this program sees the renewal.
 	clockSlack = 500 * time.Millisecond
@@ -137,13 +140,18 @@ func main() {
 	if os.Args[1] == "renew" {
 		prepare = renew
 	}
+	if os.Args[1] == "hold" {
+		// The clients share the members' cores, which a real fleet does not. So they must cost little.
+		runtime.GOMAXPROCS(1)
+		debug.SetGCPercent(gcPercent)
+	}
 	files := transport.TLSInfo{TrustedCAFile: os.Args[3], CertFile: os.Args[4], KeyFile: os.Args[5]}
 	config := clientv3.Config{Endpoints: strings.Split(os.Args[2], ","), TLS: must(files.ClientConfig()), Logger: zap.NewNop()}
 
 	clients := make([]*clientv3.Client, must(strconv.Atoi(os.Args[6])))
 	var running sync.WaitGroup
 	// A slow machine must not begin with a storm of handshakes.
-	connecting := make(chan bool, 32)
+	connecting := make(chan bool, 16)
 	for number := range clients {
 		connecting <- true
 		running.Go(func() {
