@@ -1,7 +1,7 @@
 """What is compiled: everything else about the package stands in pyproject.toml.
 
     transport/http2/_nghttp2.pyx   by Cython: the binding to libnghttp2
-    [tool.etcdkit.compiled]        by mypyc, from the .py files as they are; with ETCDKIT_PURE=1 these run instead
+    tools/compiled.toml            by mypyc, from the .py files as they are; with ETCDKIT_PURE=1 these run instead
 
 On Windows, and without a compiler or libnghttp2, pip builds neither: the result is the client and etcdctl, on h2.
 ETCDKIT_NO_EXTENSIONS=1 forces that. tools/setup.sh sets it, and compiles in a step of its own, which keeps its results.
@@ -83,7 +83,7 @@ def make_extensions() -> list[Extension]:
     from mypyc.build import mypycify
 
     print("translating the hot modules to C", flush=True)
-    groups = tomllib.loads(Path("pyproject.toml").read_text())["tool"]["etcdkit"]["compiled"]
+    groups = tomllib.loads(Path("tools/compiled.toml").read_text())
     compiled: list[Extension] = mypycify(
         ["--config-file=tools/mypyc.ini", *[path for group in groups.values() for path in group]],
         opt_level="1",

@@ -1,4 +1,4 @@
-"""The modules that mypyc compiles ([tool.etcdkit.compiled] in pyproject.toml), and whether the build is up to date.
+"""The modules that mypyc compiles (tools/compiled.toml), and whether the build is up to date.
 
     python tools/compiled.py digest     print what names the sources, as they are now
     python tools/compiled.py requirements    print the packages that a build needs
@@ -35,9 +35,7 @@ class Compiled:
 
     def groups(self) -> dict[str, list[str]]:
         """Return the sources of each group, relative to the checkout."""
-        settings = tomllib.loads((self._root / "pyproject.toml").read_text())
-        groups: dict[str, list[str]] = settings["tool"]["etcdkit"]["compiled"]
-        return groups
+        return tomllib.loads((self._root / "tools" / "compiled.toml").read_text())
 
     def sources(self) -> list[str]:
         """Return the compiled modules and all that they import: mypyc builds in the types and constants of those."""

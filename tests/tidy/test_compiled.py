@@ -13,7 +13,8 @@ def checkout(root: Path) -> Path:
     """Make a checkout with one source to compile and one extension that is none of ours to remove."""
     package = root / "src" / "etcdkit"
     package.mkdir(parents=True)
-    (root / "pyproject.toml").write_text('[tool.etcdkit.compiled]\nlog = ["src/etcdkit/hot.py"]\n')
+    (root / "tools").mkdir()
+    (root / "tools/compiled.toml").write_text('log = ["src/etcdkit/hot.py"]\n')
     (package / "hot.py").write_text("ANSWER = 42\n")
     (package / f"binding{SUFFIX}").touch()
     return package

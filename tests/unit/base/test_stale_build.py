@@ -20,7 +20,8 @@ SOURCE = "src/etcdkit/hot.py"
 def checkout(tmp_path: Path) -> Path:
     """A checkout with one compiled source, an hour ago."""
     (tmp_path / "src" / "etcdkit").mkdir(parents=True)
-    (tmp_path / "pyproject.toml").write_text(f'[tool.etcdkit.compiled]\nlog = ["{SOURCE}"]\n')
+    (tmp_path / "tools").mkdir()
+    (tmp_path / "tools/compiled.toml").write_text(f'log = ["{SOURCE}"]\n')
     (tmp_path / SOURCE).write_text("ANSWER = 42\n")
     Compiled(tmp_path).note()
     hour_ago = (tmp_path / NOTE).stat().st_mtime - 3600
