@@ -18,6 +18,7 @@ from tests.clients.machine import has_namespaces
 from tests.kubernetes.control_plane import ControlPlane
 from tests.kubernetes.kubeadm import NODES, Kubeadm, run
 from tests.kubernetes.scenario import Scenario
+from tests.kubernetes.slow_list import restart_beside_slow_lists
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY
 
@@ -30,10 +31,12 @@ def read_options():
     which = parser.add_mutually_exclusive_group()
     which.add_argument("--go", metavar="VERSION", help="run Go's etcd instead, such as 3.6.17")
     which.add_argument("--move-from", metavar="VERSION", help="begin with Go's etcd, move to etcdkit, and move back")
+    which.add_argument("--etcd", type=Path, metavar="FOLDER", help="run the programs of another release of etcdkit")
     parser.add_argument("--behave-as", help="of etcdkit's members (default: 3.6; auto with --move-from)")
     parser.add_argument("--cores", type=int, default=0, help="run everything on so many cores")
     parser.add_argument("--rivals", type=int, default=0, help="busy processes on the same cores")
     parser.add_argument("--only-failover", action="store_true", help="end after the restarts and the kill")
+    parser.add_argument("--slow-list", action="store_true", help="only restart the API server beside slow lists")
     parser.add_argument("--keep", action="store_true", help="keep logs and data, even if all is well")
     options = parser.parse_args()
     if min(options.cores, options.rivals) < 0:
@@ -63,6 +66,8 @@ def run_alone(options, etcd, folder):
     for _ in range(options.rivals):
         subprocess.Popen(["sh", "-c", "while :; do :; done"])
     plane = ControlPlane(kubeadm, folder, kubernetes=options.programs, etcd=etcd)
+    if options.slow_list:
+        return {"kubernetes": kubeadm.version, **restart_beside_slow_lists(plane)}
     scenario = Scenario(plane)
     scenario.run(move_to=find_etcd(None) if options.move_from else None, only_failover=options.only_failover)
     assert options.go or not scenario.figures["restarts_5xx"], f"restarts caused 5xx responses: {scenario.figures}"
@@ -75,7 +80,7 @@ def run_alone(options, etcd, folder):
 def main():
     options = read_options()
     options.programs = options.programs.absolute()
-    etcd = find_etcd(options.go or options.move_from)
+    etcd = options.etcd.absolute() if options.etcd else find_etcd(options.go or options.move_from)
     if os.environ.get("ETCDKIT_ALONE") != "1":
         if not has_namespaces():
             sys.exit("make kubernetes needs user namespaces, `unshare` and `nsenter` (util-linux), and `ip` (iproute2)")

@@ -27,6 +27,7 @@ class ControlPlane:
         self._processes = {}
         self._ended_cpu_seconds = 0.0
         self.controller_restarts = 0
+        self.limits = {}  # the memory limit of each member that has one
 
     def start_members(self, *nodes):
         for node in nodes:
@@ -93,7 +94,11 @@ class ControlPlane:
     def _start(self, name, programs, command, variables):
         with (self.folder / f"{name}.log").open("ab") as log:
             words, environment = [programs / command[0], *command[1:]], clean_environment(variables)
+            if limit := self.limits.get(name):
+                words = [*limit.launcher, *words]
             self._processes[name] = subprocess.Popen(words, stdout=log, stderr=log, cwd=self.folder, env=environment)
+            if limit:
+                limit.follow(self._processes[name].pid)
 
     def _wait_for(self, name, probe):
         def is_ready():
