@@ -79,7 +79,8 @@ def main(arguments: list[str]) -> int:
     has_failed = any(result.failure for result in run.results)
     if options.write and not has_failed:
         write_page(run, about, is_failover=options.only == "failover")
-    return EXIT_FAILED if has_failed else 0
+    has_missed = options.check and any(result.reached is False for result in run.results)
+    return EXIT_FAILED if has_failed or has_missed else 0
 
 
 def write_page(run: Run, about: list[str], *, is_failover: bool) -> None:
@@ -104,6 +105,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--fleet-clients", type=positive, default=FLEET_CLIENTS, metavar="N", help="default 2000")
     parser.add_argument("--storm-factor", type=positive, default=1, metavar="N", help="N times the 100 connections")
     parser.add_argument("--rounds", type=positive, default=ROUNDS_DEFAULT, metavar="N", help="default 5")
+    parser.add_argument("--check", action="store_true", help="exit with 1 also if a row misses its target")
     parser.add_argument("--quick", action="store_true", help="one round of a fiftieth: shows that it works, no more")
     parser.add_argument(
         "--write", action="store_true", help="measure the rows of docs/start/benchmarks.md, and put them there"

@@ -4,7 +4,7 @@
 #   tools/clients.sh quick    for `make test`: the etcd 3.4 of Debian 12
 #   tools/clients.sh proxies  for `make client-campaign`: HAProxy and nginx
 #   tools/clients.sh          all these, Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its etcd 3.5,
-#                             3.6 and 3.7, and the scenarios of its raft library
+#                             3.6 and 3.7, its benchmark tool, and the scenarios of its raft library
 #
 # Node is not installed: Debian's npm needs hundreds of packages.
 #
@@ -26,6 +26,7 @@ has() {
     chromium) command -v chromium ;;
     node) command -v node && command -v npm && timeout 20 npm view etcd3@1.1.2 version ;;
     etcd-*) [ -x ".reference/${1#etcd-}/etcdutl" ] ;;
+    benchmark) [ -x .reference/benchmark/benchmark ] ;;
     raft-scenarios) [ -d .reference/raft-scenarios ] ;;
   esac
 } >/dev/null 2>&1
@@ -44,6 +45,7 @@ get() {
       install postgresql ;;
     chromium) install chromium ;;
     etcd-*) tools/build_etcd.sh "${1#etcd-}" ;;
+    benchmark) tools/build_benchmark.sh ;;
     raft-scenarios)
       command -v go >/dev/null && go mod download $raft && mkdir -p .reference &&
         cp -rT --no-preserve=mode "$(go env GOMODCACHE)/$raft" .reference/raft-scenarios.new &&
@@ -85,7 +87,7 @@ elif [ "${1:-}" = proxies ]; then
   provide haproxy nginx
 else
   # Go compiles while apt waits for the network and the disk.
-  provide etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 raft-scenarios &
+  provide etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 benchmark raft-scenarios &
   provide etcd34 prometheus vipmanager haproxy nginx postgresql chromium node
   wait
 fi

@@ -34,7 +34,7 @@ _ALONE: Final = (
     Neighbours("list", "slow", 12, "gateway", keys=3_000),
     Neighbours("list", "hung", 40, "grpc", keys=3_000),
     Neighbours("list", "fast", 40, "proxy", keys=3_000, period=8),
-    Neighbours("watch", "slow", 12, "grpc", keys=200, period=0.25),
+    Neighbours("watch", "slow", 24, "grpc", keys=20, period=0.04),
     Neighbours("watch", "fast", 300, "gateway", size=1_000_000, period=8),
     Neighbours("watch", "hung", 40, "gateway", keys=200, period=0.5),
     Neighbours("watch", "slow", 1, "proxy", keys=200, period=0.5),

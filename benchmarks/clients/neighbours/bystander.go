@@ -80,8 +80,12 @@ func bystander() func() {
 		}
 		keys.checkComplete()
 	}
+	renewer := client
+	if group.Route == "proxy" { // upstream's proxy answers only once in a third of the TTL
+		renewer = owner
+	}
 	// KeepAlive hides its waits, and KeepAliveOnce logs in each time.
-	renewals := must(pb.NewLeaseClient(client.ActiveConnection()).LeaseKeepAlive(ctx))
+	renewals := must(pb.NewLeaseClient(renewer.ActiveConnection()).LeaseKeepAlive(ctx))
 	renew := func() {
 		check(renewals.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)}))
 		if timed("keep-alive", renewals.Recv).TTL <= 0 {

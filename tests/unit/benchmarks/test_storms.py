@@ -6,8 +6,12 @@ from benchmarks.member import Contender
 from benchmarks.scenario import Workbench
 from benchmarks.storms import STORMS, TOOL, Storm
 from benchmarks.tool_loads import TOOL_LOADS
+from tests.clients.machine import need
 
-pytestmark = pytest.mark.skipif(not TOOL.exists(), reason="tools/build_benchmark.sh builds etcd's benchmark tool")
+
+@pytest.fixture(autouse=True)
+def tool():
+    need("benchmark", lambda: TOOL if TOOL.exists() else None)
 
 
 def test_a_storm_gives_all_its_rows(tmp_path):
