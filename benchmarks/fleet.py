@@ -10,7 +10,6 @@ from __future__ import annotations
 import json
 import os
 import resource
-import shutil
 import signal
 import subprocess
 import sys
@@ -22,7 +21,8 @@ from pathlib import Path
 from typing import Final, cast
 
 from benchmarks.cluster import NAMES, Cluster, running_cluster, wait_for_leader
-from benchmarks.member import CURRENT_ETCD, Contender, Member, wait_until_healthy
+from benchmarks.go_clients import build_go_client
+from benchmarks.member import Contender, Member, wait_until_healthy
 from benchmarks.process import STOP_SECONDS_MAX, BenchError, end_process, memory_of, start_process
 from benchmarks.scenario import Row, Sample, Workbench, check_equal
 from benchmarks.secured import with_client_certificates
@@ -159,23 +159,8 @@ def cpu_seconds_with_exited(cluster: Cluster) -> float:
 
 
 def build_client(bench: Workbench) -> Path:
-    """Build it in the module of tools/build_etcd.sh and with its flags, so the libraries come from Go's cache."""
-    source, program = Path(__file__).parent / "clients/fleet.go", bench.folder.absolute() / "fleet"
-    if program.exists():
-        return program
-    if not shutil.which("go") or not CURRENT_ETCD.exists():
-        raise BenchError("the fleet's clients need Go: install it, and run `make bench`")
-    built = subprocess.run(
-        ["go", "build", "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", program, source],
-        cwd=CURRENT_ETCD.parent / "source",
-        env={**os.environ, "CGO_ENABLED": "0"},
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    if built.returncode:
-        raise BenchError(f"the fleet's clients cannot be built: {built.stderr}")
-    return program
+    program = bench.folder.absolute() / "fleet"
+    return program if program.exists() else build_go_client("fleet.go", program)
 
 
 @contextmanager
