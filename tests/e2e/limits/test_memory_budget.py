@@ -165,17 +165,18 @@ def test_unread_v2_responses_are_counted(member):
 
 
 def test_a_paused_backup_outlasts_stalled_watches_and_reads(member):
-    watch = post(b"/v3/watch", b'{"create_request":{"key":"aw==","range_end":"bA==","start_revision":1}}')
+    create = b'{"create_request":{"key":"aw==","range_end":"bA==","start_revision":%d}}'
+    watches = [post(b"/v3/watch", create % revision) for revision in range(2, 18)]  # equal ones would share their text
     ended = read_metric(member, STALLED)
     with connect(member) as backup, ExitStack() as stack:
         backup.request("POST", "/v3/maintenance/snapshot", "{}")
         response = backup.getresponse()
         stack.enter_context(hang(member, LISTS["grpc"]))
         wait_until(lambda: read_metric(member, 'used_bytes{kind="lists"}') > 19 * MIB, "a list in the reserve")
-        for _ in range(10):
+        for watch in watches[1:]:
             stack.enter_context(hang(member, watch))
         wait_until(lambda: read_metric(member, 'used_bytes{kind="streams"}') > MIB, "full streams")
-        stack.enter_context(hang(member, watch))
+        stack.enter_context(hang(member, watches[0]))
         wait_until(lambda: read_metric(member, STALLED) > ended, "the end of a stalled watch")
         for number in range(9):
             get = pb.RangeRequest(key=b"k%d" % number).SerializeToString()

@@ -166,7 +166,7 @@ def test_uploads_without_a_user_wait_only_for_each_other(small):
 
 def test_a_client_that_was_prompt_passes_a_full_pool():
     known = Pair(unary=lambda call: call.respond(b"ok"), budget_bytes=128 * MIB)
-    wait_until(lambda: known.unary(bytes(MIB)) and known.server.accounts.uploads.is_prompt, "a quick upload")
+    wait_until(lambda: known.unary(bytes(MIB)) and known.server.accounts.uploads.is_prompt is True, "a quick upload")
     fill(known.budget, "uploads")
 
     assert Pair(beside=known).unary(bytes(MIB)).message is None

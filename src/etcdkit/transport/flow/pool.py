@@ -158,7 +158,8 @@ class Pool:
 
     def maybe_shed(self, account: Account, size: int) -> bool:
         """Return whether a call must be ended instead of adding `size` bytes that cannot wait: the last resort."""
-        if self.is_exhausted:
+        had_grant = account is self._prompt_holder and self._admits_prompt(account, size)
+        if self.is_exhausted and not had_grant:
             if account.used_bytes + size > max(self.minimum_bytes, self.limit_bytes // len(self.accounts)):
                 self.shed_total += 1
                 return True

@@ -67,6 +67,21 @@ def test_a_login_waits_for_admission_as_a_write_does(tmp_path):
     asyncio.run(scenario())
 
 
+def test_the_budget_knows_which_uploads_have_no_user(tmp_path):
+    async def scenario():
+        async with open_auth_world(tmp_path) as world:
+            lacks_token = world.server.budget.lacks_token
+            assert not lacks_token([])
+            await world.switch_on()
+            login = await world.ask("Auth/Authenticate", pb.AuthenticateRequest(name=b"u", password=b"u"))
+            token = pb.AuthenticateResponse.FromString(login).token
+
+            assert lacks_token([]) and lacks_token([(b"token", b"\xff.1")])
+            assert not lacks_token([(b"token", token)]) and not lacks_token([(b"authorization", b"Bearer " + token)])
+
+    asyncio.run(scenario())
+
+
 def test_users_without_a_password(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_auth_world(tmp_path) as world:

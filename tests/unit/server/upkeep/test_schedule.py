@@ -14,6 +14,7 @@ from etcdkit.storage.backend import deletion_budget
 from etcdkit.storage.maintenance_rules import Task, compaction_leaves_max
 from tests.unit.event_loop import run, until
 from tests.unit.server.upkeep.aged_member import MIB, aged_member, compact, request_compaction
+from tests.unit.transport.flow.by_hand import ByHand
 
 
 def test_only_these_pairs_wait_for_each_other():
@@ -52,6 +53,26 @@ def test_a_small_budget_allows_fewer_snapshots_for_clients(budget_mib, at_once):
 
     async def scenario():
         assert max(await asyncio.gather(*[send() for _ in range(8)])) == at_once
+
+    run(scenario())
+
+
+def test_a_second_snapshot_takes_its_memory_from_the_reserve():
+    budget = ByHand(128 * MIB).budget
+    schedule = TaskSchedule(None, budget.total_bytes, budget.reserve)
+
+    async def send():
+        async with schedule.admit(Task.CLIENT_SNAPSHOT):
+            return budget.reserve.child_bytes
+
+    async def scenario():
+        budget.common.responses.add(310 * MIB)
+        async with schedule.admit(Task.CLIENT_SNAPSHOT):
+            second = asyncio.ensure_future(send())
+            await asyncio.sleep(0)
+            assert not second.done()
+            budget.common.responses.add(-310 * MIB)
+            assert await second == 32 * MIB and budget.reserve.child_bytes == 0
 
     run(scenario())
 

@@ -92,6 +92,13 @@ def test_the_conflicts_of_an_api_server_fit_and_then_only_small_claims(hand):
     assert 200 * size <= account.used_bytes <= 320 * MIB
     assert [bool(lists(hand).try_claim(mib * MIB)) for mib in (3, 3, 10)] == [True, True, False]
 
+    prompt = hand.budget.open_accounts("").responses
+    prompt.is_prompt = True
+    for _ in range(20):  # so its equal part is less than one response
+        hand.budget.open_accounts("").responses.add(1)
+    prompt.try_claim(size).release()
+    assert not prompt.pool.maybe_shed(prompt, size)
+
 
 def test_a_large_key_index_ends_lending_but_no_call(hand):
     hand.budget.reserve.index_bytes = 1000 * MIB
