@@ -239,6 +239,10 @@ class Store:
         if revision < self.oldest_watchable:
             raise Compacted
 
+    @property
+    def disk_reads(self) -> int:
+        return self.backend.disk_reads
+
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         """Return the KeyValue of a key at `revision`; None if it did not exist then, or was compacted."""
         record = None if revision < self.oldest_watchable else self._keyspace.index.get(key, revision)

@@ -70,11 +70,18 @@ class ChangeSource(Protocol):
     def slices_of(self, revision: int) -> Iterator[list[Change]]:
         """Yield the changes of one revision. Raise Compacted if compaction passes it meanwhile."""
 
+    @property
+    def disk_reads(self) -> int:
+        """Grows with each read that goes to the disk."""
+
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         """Return the encoded KeyValue of `key` at `revision`; None if it did not exist then, or was compacted."""
 
 
 class PreviousValues(Protocol):
+    @property
+    def disk_reads(self) -> int: ...
+
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         """See `ChangeSource`."""
 
@@ -150,14 +157,18 @@ class UnitBuilder:
         return Unit([*self._fragments, self._rest.getvalue()], first_revision, self._event_count)
 
 
-def load_previous(events: list[WatchEvent], bits: int, source: PreviousValues, enough_bytes: int) -> tuple[int, int]:
-    """Load previous values, up to the end of the revision in which they reach `enough_bytes`.
+def load_previous(
+    events: list[WatchEvent], bits: int, source: PreviousValues, enough_bytes: int, enough_disk_reads: int = 0
+) -> tuple[int, int]:
+    """Load previous values, up to the end of the revision in which they reach a limit. 0 disk reads is no limit.
 
     A deletion of a few bytes can have a large one. Return the number of events, and the bytes that were newly loaded.
     """
     size = known_bytes = 0
+    disk_reads = source.disk_reads
     for at, event in enumerate(events):
-        if size >= enough_bytes and event.revision != events[at - 1].revision:
+        is_enough = size >= enough_bytes or 0 < enough_disk_reads <= source.disk_reads - disk_reads
+        if is_enough and event.revision != events[at - 1].revision:
             return at, size - known_bytes
         if not bits & event.skip_bit:
             known_bytes += event.previous_bytes

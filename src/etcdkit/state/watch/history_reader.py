@@ -57,6 +57,10 @@ class HistoryReader:
             rest.extend(found)
         return rest, self._end - 1
 
+    @property
+    def disk_reads(self) -> int:
+        return self._source.disk_reads
+
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         if self._first <= revision < self._end and revision >= self._source.oldest_watchable:
             change = self._find_kept(key, revision)

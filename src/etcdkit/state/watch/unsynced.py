@@ -39,6 +39,8 @@ from etcdkit.state.watch.watcher_group import WatcherGroup
 
 # Upstream's number for one round.
 SYNC_WATCHERS_MAX: Final = 512
+# Previous values that one step reads from the disk for a watcher.
+PREVIOUS_DISK_READS_MAX: Final = 8
 # The most that one step puts into all outboxes together, so that it takes milliseconds.
 STEP_BYTES_MAX: Final = 16 << 20
 # Changes are delivered in parts of at least this size, even if a stream has thousands of watchers.
@@ -397,9 +399,9 @@ class UnsyncedWatchers:
         return self._delivery.send_to(watcher, units, last)
 
     def _encode(self, events: list[WatchEvent], bits: int, last: int) -> tuple[list[Unit], int]:
-        """Return units, and the last revision that they cover: below `last` if previous values fill an outbox."""
+        """Return units, and the last revision that they cover: below `last` if previous values end the step."""
         if bits & PREV_KV:
-            count, _ = load_previous(events, bits, self._history, OUTBOX_BYTES_HIGH)
+            count, _ = load_previous(events, bits, self._history, OUTBOX_BYTES_HIGH, PREVIOUS_DISK_READS_MAX)
             if count < len(events):
                 return self._delivery.encode(events[:count], bits), events[count].revision - 1
         return self._delivery.encode(events, bits), last

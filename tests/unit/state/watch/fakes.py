@@ -28,6 +28,8 @@ class FakeStore:
         self.history: list[Change] = []
         self.pending: list[Change] = []
         self.kvs: dict[bytes, list[tuple[int, kv_pb2.KeyValue | None]]] = {}
+        self.is_cold = False
+        self.disk_reads = 0
         self.reads = 0  # calls of changes_between
 
     @property
@@ -104,6 +106,7 @@ class FakeStore:
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         if revision < self.oldest_watchable:
             return None
+        self.disk_reads += self.is_cold
         kv = self.kv_at(key, revision)
         return None if kv is None else kv.SerializeToString()
 

@@ -107,6 +107,19 @@ def test_small_deletions_load_few_large_previous_values_at_a_time(kind):
     assert [it.header.revision for it in responses] == [it.events[-1].kv.mod_revision for it in responses]
 
 
+def test_a_resumed_watch_reads_few_previous_values_from_the_disk_at_a_time():
+    harness = Harness()
+    harness.store.is_cold = True
+    harness.store.write(dict.fromkeys(KEYS, b"old"))
+    for key in KEYS:
+        harness.store.delete(key)
+    stream = harness.open()
+    harness.create(stream, b"k", b"l", prev_kv=True, start_revision=3)
+
+    assert max(count_previous_values(harness)) == 8
+    assert [event.prev_kv.key for it in harness.hear(stream) for event in it.events] == KEYS
+
+
 def test_watchers_of_different_keys_share_a_limit_for_previous_values():
     harness = Harness()
     harness.store.write(dict.fromkeys(KEYS, VALUE))
