@@ -33,6 +33,8 @@ AHEAD_WINDOWS: Final = 16
 AHEAD_LEAVES: Final = 128
 # So many of those are searched for values at once. The others arrive meanwhile.
 SEARCHED_LEAVES: Final = 64
+# If the pages of values are this rare, to search for them costs more than their page faults.
+LEAVES_PER_RARE_PAGE: Final = 32
 # Scans stop prefetching after so many rounds without a disk read.
 COLD_ROUNDS: Final = 16
 AROUND_BYTES: Final = 512 * 1024
@@ -92,9 +94,11 @@ class Prefetcher:
         return count
 
     def load_ahead(self, txn: Any, name: bytes, start: bytes) -> int:
-        """Prefetch the records from `start` on, and return how many are covered. It waits only for their leaves."""
+        """Prefetch the records from `start` on, and return after how many to call again. It waits only for leaves."""
         tree = self._open_tree(txn, name)
         leaves = self._load_leaves(tree, start)
+        if tree.value_pages * LEAVES_PER_RARE_PAGE < tree.leaves and not self.large_records:
+            return len(leaves) * tree.records // tree.leaves // 2
         windows: set[int] = set()
         count = 0
         for leaf in leaves[:SEARCHED_LEAVES]:

@@ -148,6 +148,19 @@ def test_a_cold_hash_prefetches_and_has_the_same_result(store, monkeypatch, has_
     assert disk.waits < COUNT / 2
 
 
+def test_a_scan_of_small_values_prefetches_their_leaves(tmp_path):
+    with closing(Backend.open(tmp_path)) as backend:
+        store = Store(backend)
+        for number in range(COUNT):
+            store.put(b"%04d" % number, bytes(PAGE // 3))
+        backend.end_batch()
+        backend.flush()
+        with cold(store) as disk:
+            assert [record for record, _ in backend.scan(KEY, b"", None)] == RECORDS
+
+    assert disk.waits < disk.pages / 3
+
+
 def test_cold_history_comes_in_steps_without_a_gap(store):
     revision, end, counts = 2, 2 + COUNT, []
     with cold(store):

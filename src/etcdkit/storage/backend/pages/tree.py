@@ -41,7 +41,8 @@ class Tree:
         self._file = file
         self._depth = min(_number(record[6:8]), _DEPTH_MAX)
         self.leaves = _number(record[16:24])
-        self._records = _number(record[32:40])
+        self.value_pages = _number(record[24:32])
+        self.records = _number(record[32:40])
         self._root = _number(record[40:48])
         self._kept: dict[int, bytes] = {}
 
@@ -133,7 +134,7 @@ class Tree:
 
     def _sample_leaves(self) -> Iterator[int]:
         """Yield one run from each stretch of leaves. Its place is random, because writes may have a period."""
-        stretch = max(RUN_LEAVES, RUN_LEAVES * self._records // SAMPLE_RECORDS)
+        stretch = max(RUN_LEAVES, RUN_LEAVES * self.records // SAMPLE_RECORDS)
         places = _choose_places(stretch)
         place, passed = next(places), 0
         for page, offsets in self._lowest_branches(self._root, self._depth):
