@@ -5,8 +5,8 @@ etcd has made all events of such a watcher before the compaction, so it does not
 
     compaction at R  ->  wait while a watcher needs R or less  ->  the hold moves to R  ->  those below are canceled
 
-The wait has two limits, so that no client keeps the store from shrinking. Time does not count while a watcher waits for
-memory, unless its client reads slowly: enough slow clients would always keep one of them waiting.
+The wait has two limits, so that no client keeps the store from shrinking. A wait for memory counts, too: slow
+clients decide how long it takes.
 """
 
 from __future__ import annotations
@@ -55,8 +55,7 @@ class HistoryHold:
             behind = self._find_behind(streams, self._target)
             seconds = 0.0 if self._ticked_at is None else now - self._ticked_at
             self._ticked_at = now
-            if not any(stream.is_paused and not (stream.is_blocked or stream.reads_slowly) for stream in behind):
-                self._waited_seconds += seconds
+            self._waited_seconds += seconds
             if all(stream.is_blocked for stream in behind):
                 self._blocked_seconds += seconds
             if not behind or self._blocked_seconds >= BLOCKED_SECONDS_MAX or self._waited_seconds >= WAIT_SECONDS_MAX:

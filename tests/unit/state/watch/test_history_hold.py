@@ -4,7 +4,7 @@ import pytest
 
 from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.watch.history_hold import BLOCKED_SECONDS_MAX, WAIT_SECONDS_MAX
-from etcdkit.state.watch.unsynced import MOMENT_TICKS, always_has_room
+from etcdkit.state.watch.unsynced import always_has_room
 from tests.unit.state.watch.fakes import Harness
 
 LARGE = bytes(3 << 20)  # an outbox takes one such event, not two
@@ -90,16 +90,14 @@ def test_nothing_waits_for_watchers_that_have_all_events_or_have_gone():
     assert harness.store.watch_hold == 4
 
 
-@pytest.mark.parametrize(("read_ticks", "expected"), [(1, (1, 0)), (MOMENT_TICKS, (0, 3))])
-def test_a_wait_for_memory_costs_no_history_unless_the_client_is_slow_itself(read_ticks, expected):
+@pytest.mark.parametrize(("seconds", "expected"), [(WAIT_SECONDS_MAX - 1, (1, 0)), (WAIT_SECONDS_MAX + 1, (0, 3))])
+def test_a_wait_for_memory_holds_the_history_up_to_the_longer_limit(seconds, expected):
     harness, stream = leave_one_behind()
     harness.watches.block(stream)
-    for _ in range(read_ticks):
-        harness.watches.tick(0.0)
     harness.watches.limit_memory(lambda *asked: False)
     assert outcome(harness, stream) == []
 
-    harness.pass_time(10 * WAIT_SECONDS_MAX)
+    harness.pass_time(seconds)
     harness.watches.limit_memory(always_has_room)
     harness.watches.resume(stream)
 
