@@ -8,7 +8,7 @@ Like grpc-websocket-proxy, which etcd puts in front of its gateway.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Final, Protocol
 
 from starlette.datastructures import Headers
@@ -16,7 +16,6 @@ from starlette.requests import cookie_parser
 from starlette.types import Message, Receive, Scope, Send
 
 from etcdkit.transport.flow.http import HttpFlow, find_flow
-from etcdkit.transport.flow.waiting import wait_granted
 from etcdkit.transport.http1.gathered import CHUNK_REST_KEY, GATHERED_BYTES_MAX
 
 BEARER_PROTOCOL: Final = "Bearer"
@@ -90,13 +89,9 @@ class HttpExchange:
         await self._send({"type": "http.response.body", "body": piece, "more_body": True})
 
     async def write_long(self, chunks: list[bytes], wait: Wait) -> None:
-        rest = sum(map(len, chunks))
-        for chunk in chunks:
-            for start in range(0, len(chunk), PART_BYTES):
-                await wait()
-                part = chunk[start : start + PART_BYTES]
-                rest -= len(part)
-                await self._send({"type": "http.response.body", "body": part, "more_body": True, CHUNK_REST_KEY: rest})
+        for part, rest in _cut_into_parts(chunks):
+            await wait()
+            await self._send({"type": "http.response.body", "body": part, "more_body": True, CHUNK_REST_KEY: rest})
 
     async def finish(self) -> None:
         await self._send({"type": "http.response.body", "body": b""})
@@ -147,21 +142,9 @@ class WebSocketExchange:
             await self._send_frame({"type": "websocket.send", "text": line.decode("utf-8", "replace")})
 
     async def write_long(self, chunks: list[bytes], wait: Wait) -> None:
-        """ASGI cannot send a frame in parts. So each connection has a copy, which needs a grant until it is sent."""
-        size = sum(map(len, chunks))
-        claim = None if self.flow is None else await wait_granted(self.flow.accounts.lists, size)
-        try:
-            await self._wait_writable()
+        for part, rest in _cut_into_parts([*chunks[:-1], chunks[-1].removesuffix(b"\n")]):
             await wait()
-            await self.write(b"".join(chunks))
-            await self._wait_writable()
-        finally:
-            if claim is not None:
-                claim.release()
-
-    async def _wait_writable(self) -> None:
-        """uvicorn waits for the client before each message, and sends nothing for one without content."""
-        await self._send_frame({"type": "websocket.send"})
+            await self._send_frame({"type": "websocket.send", "bytes": part, CHUNK_REST_KEY: rest})
 
     async def finish(self) -> None:
         await self._send_frame({"type": "websocket.close", "code": 1000})
@@ -171,6 +154,16 @@ class WebSocketExchange:
             await self._send(message)
         except OSError:  # how an ASGI server reports a closed connection
             raise Gone from None
+
+
+def _cut_into_parts(chunks: list[bytes]) -> Iterator[tuple[bytes, int]]:
+    """Yield each part, and the number of bytes after it."""
+    rest = sum(map(len, chunks))
+    for chunk in chunks:
+        for start in range(0, len(chunk), PART_BYTES):
+            part = chunk[start : start + PART_BYTES]
+            rest -= len(part)
+            yield part, rest
 
 
 def _find_cookie_token(scope: Scope) -> str:

@@ -8,7 +8,7 @@ from typing import Final
 
 # Responses are gathered up to this size before they are written.
 GATHERED_BYTES_MAX: Final = 64 * 1024
-# In an ASGI message: its body is a part of one HTTP chunk, of which so many bytes follow in the next messages.
+# In an ASGI message: its body is a part of one HTTP chunk or WebSocket frame, of which so many bytes follow.
 CHUNK_REST_KEY: Final = "etcdkit.chunk_rest"
 
 FIELD_NAME: Final = re.compile(rb"^[\w-]+:", re.MULTILINE)

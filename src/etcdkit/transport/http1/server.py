@@ -169,9 +169,9 @@ class HttpServer:
 
 def _make_websocket(**settings: Any) -> asyncio.Protocol:
     """Return uvicorn's protocol for one WebSocket, of which most members never see any: its import takes 20 ms."""
-    from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
+    from etcdkit.transport.http1.websocket import WebSocket
 
-    return WebSocketsSansIOProtocol(**settings)
+    return WebSocket(**settings)
 
 
 def _limit_socket_buffer(transport: asyncio.Transport) -> None:

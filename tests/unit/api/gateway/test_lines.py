@@ -41,7 +41,7 @@ def test_a_line_is_the_json_of_its_whole_message(watch_id, fields):
 
 @asynccontextmanager
 async def serve(tmp_path):
-    """Yield the budget, a function that connects a socket with a small buffer, and one that puts VALUE."""
+    """Yield the server, a function that connects a socket with a small buffer, and one that puts VALUE."""
     loop = asyncio.get_running_loop()
     async with running_server(tmp_path) as (server, api):
         gateway = JsonGateway(api.gateway, message_bytes_max=1000, txn_ops_max=128)
@@ -59,7 +59,7 @@ async def serve(tmp_path):
             return api.gateway.unary(b"/etcdserverpb.KV/Put", request, HttpOrigin((), "", None))
 
         try:
-            yield server.budget, dial, put
+            yield http, dial, put
             await until(lambda: not in_use(server.budget))
         finally:
             listener.close()
@@ -81,7 +81,8 @@ def test_watchers_share_one_counted_text_and_do_not_wait_for_each_other(tmp_path
     monkeypatch.setattr(lines, "JsonEncoder", lambda *given: encoded.append(1) or JsonEncoder(*given))
 
     async def scenario():
-        async with serve(tmp_path) as (budget, dial, put):
+        async with serve(tmp_path) as (http, dial, put):
+            budget = http.budget
             clients = {watch_id: await asyncio.open_connection(sock=dial()) for watch_id in range(1, 6)}
             for watch_id, (reader, writer) in clients.items():
                 body = create(watch_id)
@@ -102,16 +103,40 @@ def test_watchers_share_one_counted_text_and_do_not_wait_for_each_other(tmp_path
     run(scenario())
 
 
-def test_the_copy_for_a_websocket_is_counted_until_it_is_read(tmp_path):
+@pytest.mark.parametrize("ending", ["shutdown", "abort"])
+def test_a_slow_websocket_holds_no_copy_and_gets_no_frame_inside_another(tmp_path, ending):
     async def scenario():
-        async with serve(tmp_path) as (budget, dial, put), connect("ws://x/v3/watch", sock=dial(), max_size=None) as ws:
+        async with serve(tmp_path) as (http, dial, put), connect("ws://x/v3/watch", sock=dial(), max_size=None) as ws:
             await ws.send(create(1))
             await ws.recv()
-            for _ in range(2):
+            (served,) = http._state.connections
+
+            async def stop_inside_a_frame():
                 ws.transport.pause_reading()
                 await put()
-                await until(lambda: budget.lists.used_bytes > len(VALUE))
+                await until(lambda: not served.writable.is_set())
+                assert served.transport.get_write_buffer_size() < len(VALUE) / 4
+                assert not http.budget.lists.used_bytes
+
+            async def read_frame():
                 ws.transport.resume_reading()
-                assert b64decode(json.loads(await ws.recv())["result"]["events"][0]["kv"]["value"]) == VALUE
+                (frame,) = [frame async for frame in ws.recv_streaming()]
+                assert frame.endswith("}")
+                assert b64decode(json.loads(frame)["result"]["events"][0]["kv"]["value"]) == VALUE
+
+            for _ in range(2):
+                await stop_inside_a_frame()
+                pong = await ws.ping()
+                await until(lambda: not served.transport.is_reading())
+                await read_frame()
+                await pong
+            await stop_inside_a_frame()
+            if ending == "abort":
+                ws.transport.abort()
+            else:
+                http.close_gracefully()
+                await read_frame()
+                await ws.wait_closed()
+                assert ws.close_code == 1012
 
     run(scenario())
