@@ -23,13 +23,13 @@ VALUE_BYTES: Final = 1_000_000
 # Each would have a message or two of a megabyte in memory.
 STREAMS: Final = 500
 STALLED: Final = 40
-# The budget's part for streams, what is made in a turn, and what was read lately.
+# What streams may take of the budget and the reserve, what is made in a turn, and what was read lately.
 MEMORY_BYTES_MAX: Final = 128 * 1024 * 1024
 
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[RunningEtcd]:
-    flags = [f"--memory-budget-bytes={MEMORY_BYTES_MAX}"]
+    flags = [f"--memory-budget-bytes={MEMORY_BYTES_MAX // 2}"]
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as running:
         with patient_client([running.endpoint]) as client:
             for number in range(VALUES):

@@ -39,7 +39,7 @@ REQUEST: Final = pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString()
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    flags = [f"--memory-budget-bytes={256 << 20}"]
+    flags = [f"--memory-budget-bytes={48 << 20}"]  # streams may borrow about as much from the reserve
     with start_reference_etcd(tmp_path_factory.mktemp("range"), binary=ours_binary("etcd"), flags=flags) as running:
         with patient_client([running.endpoint]) as client:
             for number in range(VALUES):
