@@ -57,8 +57,9 @@ from etcdkit.embed.traffic import checking_traffic
 from etcdkit.embed.v2_guard import warn_of_open_v2
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.loop import RaftLoop
-from etcdkit.server.datadir.decide import Plan, refuse_missing_log
+from etcdkit.server.datadir.decide import refuse_missing_log
 from etcdkit.server.datadir.mismatch import has_stale_tickets
+from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.server import Server
 from etcdkit.transport.http1.fetch import fetch

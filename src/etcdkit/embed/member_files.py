@@ -14,7 +14,7 @@ from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import pairs_text, parse_initial_cluster
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.datadir.act import prepare_store
-from etcdkit.server.datadir.decide import Plan
+from etcdkit.server.datadir.plan import Plan
 from etcdkit.state.members import Member
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.storage.backend import Backend

@@ -38,9 +38,9 @@ from etcdkit.server.bootstrap.recover import (
 from etcdkit.server.bootstrap.voters import settle_voters
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.core_wait import read_waited_seconds
-from etcdkit.server.datadir.decide import Action, Plan
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
+from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.environment import Environment
 from etcdkit.server.server import Server
 from etcdkit.server.upkeep.compaction_policy import Compactor, make_compactor

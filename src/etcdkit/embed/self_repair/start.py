@@ -18,9 +18,10 @@ from etcdkit.base.log import log_error, log_warn
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
 from etcdkit.server.bootstrap.recover import Identity
-from etcdkit.server.datadir.decide import Plan, decide
+from etcdkit.server.datadir.decide import decide
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.peers import Place
+from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.refusal import StartRefusal
 from etcdkit.server.datadir.repairs import Repair, RepairStep, record_install, record_start
 from etcdkit.server.server import Server

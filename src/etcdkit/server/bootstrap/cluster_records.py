@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from etcdkit.server.datadir.decide import Plan
+from etcdkit.server.datadir.plan import Plan
 from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema.buckets import Bucket
 

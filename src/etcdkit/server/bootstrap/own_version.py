@@ -13,33 +13,22 @@ operator can no longer simply go back to the etcd that wrote it.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import TypeVar
 
 from etcdkit.base.behavior import AUTO
-from etcdkit.base.varint import encode_varint
-from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.bootstrap.stranded_v2 import check_no_v2_content
+from etcdkit.server.datadir.logged_versions import find_versions
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members.membership import VERSION_PATH
 from etcdkit.state.members.stored_versions import read_cluster_version, read_downgrade, read_storage_version
 from etcdkit.state.members.versions import behavior_of, check_local_version, is_decided, parse_version
 from etcdkit.state.request import proposal as kinds
-from etcdkit.state.request.proposal import decode_entry_data
-from etcdkit.state.v2store.requests import read_request
 from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema import buckets, records
 
 Settings = TypeVar("Settings", bound=ServerSettings)
-
-# Entries without any of these bytes need not be decoded.
-_MARKS: Final = (
-    encode_varint(kinds.CLUSTER_VERSION_SET << 3 | 2),
-    encode_varint(kinds.DOWNGRADE_INFO_SET << 3 | 2),
-    VERSION_PATH.encode(),
-)
 
 
 def settle_version(settings: Settings, recovered: Recovered, backend: BucketStore) -> Settings:
@@ -68,17 +57,3 @@ def settle_version(settings: Settings, recovered: Recovered, backend: BucketStor
         backend.delete(buckets.CLUSTER, records.DOWNGRADE)
         backend.end_batch()
     return settings
-
-
-def find_versions(entries: Iterable[Entry]) -> Iterator[tuple[int, str]]:
-    """Yield (CLUSTER_VERSION_SET, version) and (DOWNGRADE_INFO_SET, target or "") for the entries that set them."""
-    for entry in entries:
-        if entry.type != ENTRY_NORMAL or not any(mark in entry.data for mark in _MARKS):
-            continue
-        proposal = decode_entry_data(entry.data)
-        if proposal.kind == kinds.DOWNGRADE_INFO_SET:
-            yield proposal.kind, proposal.request.ver.decode() if proposal.request.enabled else ""
-        elif proposal.kind == kinds.CLUSTER_VERSION_SET:
-            yield proposal.kind, proposal.request.ver.decode()
-        elif proposal.kind == kinds.V2 and (request := read_request(proposal.request)).path == VERSION_PATH:
-            yield kinds.CLUSTER_VERSION_SET, request.value

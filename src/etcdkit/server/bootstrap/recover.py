@@ -31,8 +31,9 @@ from etcdkit.server.bootstrap.force_new_cluster import force_new_cluster
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
 from etcdkit.server.datadir.act import check_unchanged
-from etcdkit.server.datadir.decide import Plan, refuse_missing_log
+from etcdkit.server.datadir.decide import refuse_missing_log
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.plan import Plan
 from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members import Member as ClusterMember
 from etcdkit.state.members.membership import PastLearners

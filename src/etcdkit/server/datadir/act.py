@@ -15,9 +15,9 @@ from etcdkit.base.files import write_atomically
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.server.datadir import old_layout
-from etcdkit.server.datadir.decide import Action, Plan
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.inspect import find_store_file
+from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id, parse_id, read_id_file
 from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.checksums.migration import add_checksums

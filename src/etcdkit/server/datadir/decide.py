@@ -18,8 +18,6 @@ The rows of repairs.py then turn some of these results into a repair or a wait.
 from __future__ import annotations
 
 import shlex
-from dataclasses import dataclass
-from enum import StrEnum
 from typing import Final
 
 from etcdkit.pb.raft_pb2 import ConfChange
@@ -27,6 +25,7 @@ from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Snapshot
 from etcdkit.server.bootstrap.snapshot_from_store import make_snapshot
 from etcdkit.server.datadir.facts import RESTORE_TERM, DatabaseFacts, Facts, State
 from etcdkit.server.datadir.mismatch import advise_on_copied_store, find_mismatch
+from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.repairs import Repair, plan_repair
 from etcdkit.state.members import Member
@@ -34,60 +33,10 @@ from etcdkit.state.members.membership import conf_state_of, make_v2store
 from etcdkit.state.members.versions import behavior_of
 from etcdkit.storage.rescue_command import rescue_advice
 from etcdkit.storage.schema import buckets, records
-from etcdkit.storage.wal.stored_entries import StoredEntries
 
 _UNUSABLE: Final = {State.LOCKED: Reason.LOCKED, State.TOO_NEW: Reason.TOO_NEW, State.UNREADABLE: Reason.UNREADABLE}
 # The `db` in a backup of a running member is copied a moment after the log. A start fills that gap in memory.
 BACKUP_LAG_ENTRIES_MAX: Final = 100_000
-
-
-class Action(StrEnum):
-    OPEN = "open"
-    MOVE = "move"  # the store of an earlier release, to `snap/db`
-    IMPORT = "import"  # `snap/db`, which is a bbolt file
-    INSTALL = "install"  # another file, in place of `snap/db`
-    CREATE = "create"
-
-
-@dataclass(frozen=True, slots=True)
-class Plan:
-    facts: Facts
-    action: Action
-    source: DatabaseFacts
-    snapshot: Snapshot  # raft starts from it; empty if there is none
-
-    @property
-    def applied_index(self) -> int:
-        """A database that upstream has sent can have a lower index than its snapshot."""
-        return max(self.source.index, self.snapshot.index)
-
-    @property
-    def keeps_store(self) -> bool:
-        return self.action in (Action.OPEN, Action.MOVE)
-
-    @property
-    def is_rebuild(self) -> bool:
-        """Whether the store is made again from the member's own history."""
-        return self.facts.log.is_intact and (self.action == Action.CREATE or self.source is self.facts.imported)
-
-    def entries_after(self, index: int) -> StoredEntries:
-        log = self.facts.log
-        assert index >= log.start.index
-        return log.entries[index - log.start.index :]
-
-    @property
-    def has_unlogged_data(self) -> bool:
-        """Whether the log looks complete, but lacks data: only the `db` of a restore was put in place."""
-        log = self.facts.log
-        if not log.is_intact:
-            return self.source.is_intact and self.source.index > 0
-        is_first_start = self.action != Action.OPEN or not log.store_id
-        if not is_first_start:
-            return False
-        # An entry adds at most one revision. This shows a restore even if upstream has written to it since.
-        if not log.restore_index and self.source.revision > self.applied_index + 1:
-            return True
-        return self.snapshot.is_empty() and log.lacks_last_write(self.source)
 
 
 def decide(facts: Facts) -> Plan | Repair | StartRefusal:

@@ -9,10 +9,11 @@ from pathlib import Path
 from etcdkit.base.folders import inheriting_owner, keeping_owner
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir import old_layout
-from etcdkit.server.datadir.decide import Plan, decide, decide_by_files
+from etcdkit.server.datadir.decide import decide, decide_by_files
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts, State
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.repairs import Repair, find_barred_store
 from etcdkit.storage.backend.damage import StoreDamaged

@@ -16,17 +16,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.server.datadir.facts import Facts, State
 from etcdkit.server.datadir.peers import PeerFacts, StoreVerdict, find_awaited, judge
+from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.state.members.roster import merge_rosters
 from etcdkit.storage.rescue_command import rescue_command, without_advice
-
-if TYPE_CHECKING:
-    from etcdkit.server.datadir.decide import Plan
 
 _DIFFERS: Final = "the repaired store differs from that of a peer"
 _SUSPECT: Final = "the last run found corruption"

@@ -23,11 +23,11 @@ from etcdkit.base import system
 from etcdkit.base.behavior import Behavior
 from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.invariant import StorageError
-from etcdkit.server.bootstrap.own_version import find_versions
-from etcdkit.server.datadir.decide import Plan
 from etcdkit.server.datadir.inspect import open_reader
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.logged_versions import find_versions
 from etcdkit.server.datadir.offline import get_database, plan_start
+from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.repairs import describe_guards
 from etcdkit.state.members.membership import VERSION_PATH
 from etcdkit.state.members.versions import behavior_of, parse_version

@@ -34,11 +34,11 @@ from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.pb.rpc_pb2 import CORRUPT, AlarmMember
-from etcdkit.server.bootstrap.own_version import find_versions
 from etcdkit.server.datadir.decide import refuse_lost_link
 from etcdkit.server.datadir.facts import Facts, State
 from etcdkit.server.datadir.inspect import inspect, is_import_of_log, open_reader, read_store
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.logged_versions import find_versions
 from etcdkit.server.datadir.mismatch import find_mismatch
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.repairs import describe_guards

@@ -18,10 +18,11 @@ from typing import NamedTuple
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.datadir import peers as peer_rules
 from etcdkit.server.datadir import repairs
-from etcdkit.server.datadir.decide import Action, Plan, decide
+from etcdkit.server.datadir.decide import decide
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts, LogFacts, RepairFacts, State
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.peers import HistoryHash, PeerFacts, Place, Status, StoreVerdict
+from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.repairs import RepairStep
 from etcdkit.server.datadir.store_id import IdFile

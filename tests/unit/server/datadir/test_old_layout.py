@@ -18,10 +18,11 @@ from etcdkit.base.log import silent_logger
 from etcdkit.cli.etcdutl.command.hashkv import hash_file
 from etcdkit.cli.etcdutl.served_keys import open_keys
 from etcdkit.server.datadir.act import prepare_store
-from etcdkit.server.datadir.decide import Action, decide
+from etcdkit.server.datadir.decide import decide
 from etcdkit.server.datadir.inspect import inspect, open_reader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
+from etcdkit.server.datadir.plan import Action
 from etcdkit.server.datadir.refusal import Reason
 from etcdkit.server.repair.rescue import rescue
 from tests.released.test_stored_data import unpack
