@@ -59,7 +59,7 @@ def build_peer_api(
             return Response(error.text, 503, media_type="text/plain")
 
     # Also with the feature gate off: a member without a status counts as a witness.
-    reports_status = server.settings.self_repair or server.metrics.is_unconfirmed_copy
+    reports_status = server.settings.self_repair or server.store_trust.is_unconfirmed_copy
     handlers = PeerHandlers(
         cluster_id=server.cluster_id,
         member_id=server.member_id,

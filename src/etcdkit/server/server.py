@@ -70,6 +70,7 @@ from etcdkit.server.requests.v2_keys import SYNC_SECONDS, V2Keys
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.snapshot.snapshots import Snapshots
 from etcdkit.server.state import build_state
+from etcdkit.server.store_trust import StoreTrust
 from etcdkit.server.upkeep.compaction_policy import Compactor
 from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
 from etcdkit.server.upkeep.schedule import TaskSchedule
@@ -110,6 +111,7 @@ class Server:
         self.environment, self.settings, self.log = environment, settings, environment.log
         self.member_id, self.cluster_id = recovered.member_id, recovered.cluster_id
         self.recovered, self.backend = recovered, backend
+        self.store_trust = StoreTrust.TRUSTED
         self.request_ids = RequestIdGenerator(self.member_id, environment.wall_ns() // 10**6)
         self.allowance = get_allowance(environment.loop, environment.stopwatch)
         self.metrics = MetricsSource()

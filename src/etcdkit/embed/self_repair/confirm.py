@@ -15,6 +15,7 @@ from etcdkit.embed.self_repair.files import CORRUPT_NAME, delete_old_store
 from etcdkit.embed.self_repair.survey import RepairSurvey
 from etcdkit.server.datadir.peers import PeerFacts, Place, StoreVerdict, find_agreements, judge
 from etcdkit.server.server import Server
+from etcdkit.server.store_trust import StoreTrust
 from etcdkit.server.upkeep.corruption_check import DataInconsistent
 from etcdkit.state.members import Member
 
@@ -104,6 +105,5 @@ class Confirmation:
 
         with suppress(StorageError, OSError):  # then the next start compares again
             await run_on_thread(change_files)
-        self._server.metrics.is_unconfirmed_copy = False
-        self._server.metrics.is_store_unconfirmed = False
+        self._server.store_trust = StoreTrust.TRUSTED
         log_info(self._server.log, text)

@@ -79,7 +79,7 @@ class Donor:
             applied_term=server.raft.applied_term,
             revision=server.store.current_revision,
             sending_to=self._sending_to,
-            is_unconfirmed_copy=server.metrics.is_unconfirmed_copy,
+            is_unconfirmed_copy=server.store_trust.is_unconfirmed_copy,
         )
         return JSONResponse(asdict(status))
 
@@ -97,7 +97,7 @@ class Donor:
             return error_response("it does not know this member", 409)
         if server.state.alarms.is_raised(CORRUPT):
             return error_response("the alarm CORRUPT is raised", 409)
-        if server.metrics.is_unconfirmed_copy:
+        if server.store_trust.is_unconfirmed_copy:
             return error_response(UNCONFIRMED, 409)
         if self._callbacks >= CALLBACKS_AT_ONCE_MAX:
             return error_response("it has too many such requests", 409)

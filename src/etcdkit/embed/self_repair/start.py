@@ -25,6 +25,7 @@ from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.refusal import StartRefusal
 from etcdkit.server.datadir.repairs import Repair, RepairStep, record_install, record_start
 from etcdkit.server.server import Server
+from etcdkit.server.store_trust import StoreTrust
 from etcdkit.server.upkeep.corruption_check import DataInconsistent
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.bolt.pages import BoltError
@@ -137,8 +138,8 @@ class SelfRepair:
 
         def forget_origin() -> None:
             """A leader's snapshot has replaced the store, so that leader alone must not confirm it."""
-            if server.metrics.is_store_unconfirmed:
-                server.metrics.is_unconfirmed_copy = True
+            if server.store_trust.is_unconfirmed:
+                server.store_trust = StoreTrust.UNCONFIRMED_COPY
                 self._context.origin_id = 0
                 with suppress(StorageError):
                     self._record.update(origin_id=0)
@@ -155,8 +156,10 @@ class SelfRepair:
         self._context.origin_id = record.origin_id
         server.metrics.self_repairs_total = record.repairs_total
         server.metrics.self_repair_last_seconds = record.repair_times[-1] if record.repair_times else 0
-        server.metrics.is_store_unconfirmed = record.is_unchecked
-        server.metrics.is_unconfirmed_copy = record.is_unconfirmed_copy(server.member_id)
+        if record.is_unconfirmed_copy(server.member_id):
+            server.store_trust = StoreTrust.UNCONFIRMED_COPY
+        elif record.is_unchecked:
+            server.store_trust = StoreTrust.UNCONFIRMED_OWN
         self._is_rebuilding = record.is_rebuilding
         if record.is_rebuilding:
             server.state.applier.rebuild_index = server.recovered.hard_state.commit
@@ -165,7 +168,7 @@ class SelfRepair:
         """Raise DataInconsistent if the first comparison bars the store."""
         if self._is_rebuilding:
             await self._wait_step(server, server.tasks.start(self._finish_rebuild(server)), None)
-        if server.metrics.is_store_unconfirmed:
+        if server.store_trust.is_unconfirmed:
             from etcdkit.embed.self_repair.confirm import Confirmation
 
             confirmation = Confirmation(server, self._context)

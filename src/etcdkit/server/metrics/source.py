@@ -96,8 +96,6 @@ class MetricsSource:
     memory_limit_bytes: int = 0
     self_repairs_total: int = 0
     self_repair_last_seconds: int = 0
-    is_store_unconfirmed: bool = False  # it is repaired, and no witness has agreed yet
-    is_unconfirmed_copy: bool = False  # and it is from a donor
     apply_duration_seconds: Histograms = field(default_factory=dict)  # version, op, success
     pause_duration_seconds: Histograms = field(default_factory=dict)  # work
     audit_lines_dropped_total: Counts = field(default_factory=dict)  # reason
