@@ -102,7 +102,7 @@ class JobBackend(VirtualBackend):
         super().__init__(disk.database, on_replaced=disk.adopt, **timing)
         self._disk = disk
 
-    def admit_deletions(self, keys: list[bytes], quota_bytes: int) -> int:
+    def admit_deletions(self, keys: list[bytes], quota_bytes: int, *, may_grow: bool) -> int:
         return len(keys)
 
     def are_deletions_committed(self) -> bool:

@@ -48,6 +48,24 @@ COMPACTION_YIELD_SECONDS: Final = 2.0
 # After this time in all, it goes on if the store may grow. A slow snapshot is spooled by then (export.py).
 COMPACTION_PATIENCE_SECONDS: Final = 30.0
 
+
+class WhenPinned(Enum):
+    """What a compaction does if an older reader pins the pages that it has freed."""
+
+    WAIT = auto()
+    GROW_OR_WAIT = auto()  # the file grows within `compaction_growth_bytes`
+    GROW_OR_YIELD = auto()  # the same, but then the defragmentation goes first
+
+
+def decide_when_pinned(pinned_seconds: float, *, defragmentation_waits: bool, client_waits: bool) -> WhenPinned:
+    """`pinned_seconds` is how long this compaction has waited for readers so far."""
+    if defragmentation_waits:  # it replaces the file anyway
+        return WhenPinned.GROW_OR_YIELD if pinned_seconds >= COMPACTION_YIELD_SECONDS else WhenPinned.GROW_OR_WAIT
+    # A client may time out behind a reader, or during many small commits.
+    patience_seconds = COMPACTION_YIELD_SECONDS if client_waits else COMPACTION_PATIENCE_SECONDS
+    return WhenPinned.GROW_OR_WAIT if pinned_seconds >= patience_seconds else WhenPinned.WAIT
+
+
 # -- how much disk space they take
 
 _COMMIT_PAGES_MIN: Final = 128

@@ -22,7 +22,7 @@ from etcdkit.server.pauses import Pauses
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
-from etcdkit.storage.maintenance_rules import COMPACTION_PATIENCE_SECONDS, COMPACTION_YIELD_SECONDS, Task
+from etcdkit.storage.maintenance_rules import Task, WhenPinned, decide_when_pinned
 
 # The pause after a slice that deleted nothing: other requests get half of the time.
 WALK_PAUSE_SECONDS: Final = 0.001
@@ -123,29 +123,26 @@ class CompactionRunner:
         """Run one compaction. Return False if it gives way to a defragmentation before its end. Raise OSError."""
         pinned_seconds = 0.0
         while self._store.is_compacting and self._store.compaction.revision == revision:
-            if await self._step(may_grow=self._may_grow(pinned_seconds)):
+            when_pinned = decide_when_pinned(
+                pinned_seconds, defragmentation_waits=self._is_awaited(), client_waits=bool(self._waiting)
+            )
+            if await self._step(may_grow=when_pinned != WhenPinned.WAIT):
                 continue
             if not self._backend.are_deletions_committed():
                 await self._wait_committed()
-            elif pinned_seconds >= COMPACTION_YIELD_SECONDS and self._is_awaited():
+            elif when_pinned == WhenPinned.GROW_OR_YIELD:
                 return False
             else:
                 pinned_seconds += SLOW_POLL_SECONDS
                 await asyncio.sleep(SLOW_POLL_SECONDS)
         return True
 
-    def _may_grow(self, pinned_seconds: float) -> bool:
-        """A client that waits may time out behind a reader, or during many small commits."""
-        if self._is_awaited():  # the defragmentation replaces the file anyway
-            return True
-        return pinned_seconds >= (COMPACTION_YIELD_SECONDS if self._waiting else COMPACTION_PATIENCE_SECONDS)
-
     async def _step(self, *, may_grow: bool) -> bool:
         """Run one slice and its pause. Return False if the backend takes no deletions now."""
         began = self._loop.time()
         count, pause = self._batch, WALK_PAUSE_SECONDS
         if keys := self._store.compaction.next_deletions(count):
-            count = self._backend.admit_deletions(keys, self._quota_bytes if may_grow else 0)
+            count = self._backend.admit_deletions(keys, self._quota_bytes, may_grow=may_grow)
             if not count:
                 return False
             pause = self._pause_seconds * count / self._batch

@@ -219,13 +219,13 @@ class Backend(Layers):
 
     # -- compaction
 
-    def admit_deletions(self, keys: list[bytes], quota_bytes: int) -> int:
+    def admit_deletions(self, keys: list[bytes], quota_bytes: int, *, may_grow: bool) -> int:
         """Return how many of these sorted revisions may be deleted now. The caller must delete them at once.
 
-        The file may grow while it is far below `quota_bytes`; with 0, it may not. Raise OSError if the disk is full.
+        With `may_grow`, the file may grow while it is far below `quota_bytes`. Raise OSError if the disk is full.
         """
         try:
-            return self._deletions.admit(self._reader, keys, quota_bytes)
+            return self._deletions.admit(self._reader, keys, quota_bytes, may_grow)
         except lmdb.Error as error:
             self._poison(error)
 

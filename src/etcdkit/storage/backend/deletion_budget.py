@@ -29,10 +29,10 @@ class DeletionBudget:
         self._free_pages = sys.maxsize  # when the last budget began
         self._transaction = 0  # LMDB's number of the commit that has the last admitted deletions
 
-    def admit(self, reader: BackendReader, keys: list[bytes], quota_bytes: int) -> int:
+    def admit(self, reader: BackendReader, keys: list[bytes], quota_bytes: int, may_grow: bool) -> int:
         """See `Backend.admit_deletions`."""
-        if not self._leaves_left and self._may_renew(reader, quota_bytes):
-            self._renew(reader, quota_bytes)
+        if not self._leaves_left and self._may_renew(reader, quota_bytes, may_grow):
+            self._renew(reader, quota_bytes, may_grow)
         tree = Tree(reader.version.pages, reader.txn.get(buckets.NAMES[buckets.KEY], b""))
         counts = list(islice(tree.split_by_leaf(keys), self._leaves_left))
         if counts:
@@ -55,16 +55,20 @@ class DeletionBudget:
         yield from reader.version.slack.measure_steps(reader.txn)
         self._layers.renew_size_in_use()
 
-    def _may_renew(self, reader: BackendReader, quota_bytes: int) -> bool:
+    def _may_renew(self, reader: BackendReader, quota_bytes: int, may_grow: bool) -> bool:
         if not self.is_committed(reader):
             return False
-        return reader.version.oldest_reader() >= self._transaction or self._growth_bytes(reader, quota_bytes) > 0
+        return (
+            reader.version.oldest_reader() >= self._transaction or self._growth_bytes(reader, quota_bytes, may_grow) > 0
+        )
 
-    def _growth_bytes(self, reader: BackendReader, quota_bytes: int) -> int:
+    def _growth_bytes(self, reader: BackendReader, quota_bytes: int, may_grow: bool) -> int:
+        if not may_grow:
+            return 0
         folder = reader.version.path.parent
         return compaction_growth_bytes(folder, size_bytes=self._layers.size_bytes(), quota_bytes=quota_bytes)
 
-    def _renew(self, reader: BackendReader, quota_bytes: int) -> None:
+    def _renew(self, reader: BackendReader, quota_bytes: int, may_grow: bool) -> None:
         version = reader.version
         page_bytes, file_bytes = version.pages.page_bytes, version.file_bytes()
         free_pages = max(0, file_bytes - version.used_bytes(reader.txn)) // page_bytes
@@ -76,6 +80,6 @@ class DeletionBudget:
             version.path.parent,
             page_bytes=page_bytes,
             file_pages=file_bytes // page_bytes,
-            free_pages=reusable_pages + self._growth_bytes(reader, quota_bytes) // page_bytes,
+            free_pages=reusable_pages + self._growth_bytes(reader, quota_bytes, may_grow) // page_bytes,
             new_pages=(self._layers.size_bytes() - file_bytes) // page_bytes,
         )

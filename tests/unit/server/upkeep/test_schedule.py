@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdkit.server.upkeep import compaction_runner
 from etcdkit.server.upkeep.schedule import TaskSchedule
+from etcdkit.storage import maintenance_rules
 from etcdkit.storage.backend import deletion_budget
 from etcdkit.storage.maintenance_rules import Task, compaction_leaves_max
 from tests.unit.event_loop import run, until
@@ -141,7 +141,7 @@ def test_a_compaction_hurries_for_a_defragmentation_as_far_as_the_quota_allows(t
 
 
 def test_a_defragmentation_frees_the_space_of_a_compaction_that_waits_for_a_reader(tmp_path, monkeypatch):
-    monkeypatch.setattr(compaction_runner, "COMPACTION_YIELD_SECONDS", 0.1)
+    monkeypatch.setattr(maintenance_rules, "COMPACTION_YIELD_SECONDS", 0.1)
 
     async def scenario():
         async with aged_member(tmp_path, quota_backend_bytes=7 * MIB) as member:

@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from etcdkit.server.snapshot.export_stream import ExportStream
-from etcdkit.server.upkeep import compaction_runner
+from etcdkit.storage import maintenance_rules
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.offline import defragment_store
 from tests.unit.event_loop import run, until
@@ -130,8 +130,8 @@ def test_a_compaction_waits_for_an_older_reader_instead_of_growing_the_file(tmp_
 
 
 def test_a_physical_compaction_does_not_wait_long_for_a_paused_backup(tmp_path, monkeypatch):
-    monkeypatch.setattr(compaction_runner, "COMPACTION_PATIENCE_SECONDS", float("inf"))
-    monkeypatch.setattr(compaction_runner, "COMPACTION_YIELD_SECONDS", 0.1)
+    monkeypatch.setattr(maintenance_rules, "COMPACTION_PATIENCE_SECONDS", float("inf"))
+    monkeypatch.setattr(maintenance_rules, "COMPACTION_YIELD_SECONDS", 0.1)
 
     async def scenario():
         async with aged_member(tmp_path) as member:
@@ -160,7 +160,7 @@ def test_small_compactions_wait_for_no_reader(tmp_path):
 
 @pytest.mark.parametrize(("quota_mib", "is_finished"), [(5, False), (8, False), (16, True), (-1, True)])
 def test_a_reader_that_stays_stops_a_compaction_only_near_the_quota(tmp_path, monkeypatch, quota_mib, is_finished):
-    monkeypatch.setattr(compaction_runner, "COMPACTION_PATIENCE_SECONDS", 0)
+    monkeypatch.setattr(maintenance_rules, "COMPACTION_PATIENCE_SECONDS", 0)
 
     async def scenario():
         async with aged_member(tmp_path, quota_backend_bytes=quota_mib * MIB) as member:
@@ -189,7 +189,7 @@ def test_a_compaction_deletes_more_in_each_commit_than_a_busy_writer_adds(tmp_pa
             store.compact_step()
         for _ in range(3):
             write(1000)
-            count = backend.admit_deletions(store.compaction.next_deletions(6000), 0)
+            count = backend.admit_deletions(store.compaction.next_deletions(6000), 2 << 30, may_grow=False)
             assert 1000 < count < 2000
             store.compact_step(count)
             backend.flush()
