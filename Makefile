@@ -7,12 +7,6 @@ ARGS ?=
 SECONDS ?= 30
 DIR ?= .reference/raft-scenarios
 PYTEST = -m pytest --numprocesses=4 --dist=loadfile -rfEs --durations=20
-# The release with which `make compare` compares.
-RELEASE_0_6_0 = 27e0eaac
-# The releases to which a rollback is tested.
-RELEASE_0_5_0 = 92a889b3
-RELEASE_0_4_1 = 1663e98c
-RELEASE_0_3_0 = 98d4c3d0
 UNIT_TESTS = tests/unit --part=unit
 # The verdicts on certificates are slow, but they depend on the ssl module of each Python.
 NEWEST_TESTS = $(UNIT_TESTS) tests/unit/transport/tls/test_verdicts.py
@@ -81,10 +75,7 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 
 test-rest: dev        ## the slow rest (tests/slow.txt), and what `make test` skipped; builds upstream etcd 3.5, 3.6 and 3.7
 	tools/clients.sh >/dev/null & trap wait EXIT; \
-	ETCDKIT_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_4_1))" && \
-	ETCDKIT_OLD_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_3_0))" && \
-	ETCDKIT_PREVIOUS_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_5_0))" && \
-	export ETCDKIT_PREVIOUS_RELEASE_BIN ETCDKIT_RELEASE_BIN ETCDKIT_OLD_RELEASE_BIN && wait && \
+	.venv/bin/python -m tools.releases previous 0.5.0 0.4.1 && wait && \
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
 
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows
@@ -119,7 +110,7 @@ crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 
 soak: dev             ## a cluster that grows old under load, for MINUTES (default 60); FORM=upgrade, upstream or tight; needs Go
 	@tools/build_etcd.sh 3.7.4
 	@[ "$(FORM)" != upstream ] || tools/build_etcd.sh 3.5.36
-	$(if $(filter upgrade,$(FORM)),ETCDKIT_PREVIOUS_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_5_0))") \
+	@[ "$(FORM)" != upgrade ] || .venv/bin/python -m tools.releases previous
 	ETCDKIT_SOAK_MINUTES=$${MINUTES:-60} ETCDKIT_SOAK_FORM=$(FORM) ETCDKIT_SOAK_SEED=$${SEED:-$$$$} \
 	.venv/bin/python -m pytest -s -rs tests/soak/test_soak.py $(ARGS)
 
@@ -131,13 +122,14 @@ neighbours: dev       ## as root: a client beside fast, slow and hung ones, on m
 	.venv/bin/python -m benchmarks.neighbours $(ARGS)
 
 compare: dev          ## the same faults on the PREVIOUS release and on the checkout, which may not be worse; ARGS=leader for fewer
-	.venv/bin/python -m tests.compare --previous=$(or $(PREVIOUS),$(RELEASE_0_6_0)) --candidate=$(CANDIDATE) $(ARGS)
+	.venv/bin/python -m tests.compare --previous=$(PREVIOUS) --candidate=$(CANDIDATE) $(ARGS)
 
 campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 45 minutes); SYNC_MS=30
 	@! command -v go >/dev/null || for version in 3.5.36 3.6.17 3.7.4; do tools/build_etcd.sh $$version || exit; done
-	ETCDKIT_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_4_1))" && export ETCDKIT_RELEASE_BIN && \
+	.venv/bin/python -m tools.releases 0.4.1 0.3.0
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest -rfEs \
-	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py $(ARGS)
+	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py \
+	tests/released/test_stored_data.py $(ARGS)
 
 client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), also behind HAProxy and nginx
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh proxies)" ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} \

@@ -18,6 +18,7 @@ import pytest
 
 from tests.patience import INSTALL_SECONDS, PATIENCE_SECONDS
 from tests.reference import REPOSITORY
+from tools import releases
 
 MUST_HAVE: Final = "ETCDKIT_MUST_HAVE"
 # Root's files stay readable in a user namespace, wherever the interpreter and the data lie; not every container may
@@ -108,14 +109,7 @@ def _runs(command: Sequence[str]) -> bool:
     return subprocess.run(command, capture_output=True, timeout=PATIENCE_SECONDS, check=False).returncode == 0
 
 
-def released_etcd(release: str = "0.4.1") -> Path:
+def released_etcd(version: str = releases.PREVIOUS) -> Path:
     """Return the `etcd` of an earlier etcdkit release, or skip the test."""
-    variable = {
-        "0.5.0": "ETCDKIT_PREVIOUS_RELEASE_BIN",
-        "0.4.1": "ETCDKIT_RELEASE_BIN",
-        "0.3.0": "ETCDKIT_OLD_RELEASE_BIN",
-    }[release]
-    folder = os.environ.get(variable)
-    if not folder:
-        pytest.skip(f"{variable} does not name the programs of etcdkit {release}; `make test-rest` sets it")
-    return Path(folder).absolute() / "etcd"
+    reason = f"it is not installed: `python -m tools.releases {version}` does that"
+    return releases.find_etcd(version) or lack(f"etcdkit-{version}", reason)

@@ -15,6 +15,7 @@ from tests.compare.rounds import Release, compare
 from tests.compare.scenarios import select
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY, clean_environment
+from tools import releases
 
 # A scenario mostly waits.
 JOBS_PER_CORE = 2
@@ -37,7 +38,9 @@ def find_release(name):
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.compare", description=__doc__)
     parser.add_argument("patterns", nargs="*", help="parts of the names of scenarios, with * as a wildcard")
-    parser.add_argument("--previous", required=True, help="a git revision, or a directory with the programs")
+    parser.add_argument(
+        "--previous", help="a git revision, or a directory with the programs; default: the last release"
+    )
     parser.add_argument("--candidate", help="the same; default: the checkout")
     parser.add_argument("--jobs", type=int, help=f"scenarios at a time; default: {JOBS_PER_CORE} for each core")
     parser.add_argument("--list", action="store_true", help="only print the names")
@@ -47,7 +50,7 @@ def main():
         if options.list:
             print(*names, sep="\n")
             return 0
-        previous = find_release(options.previous)
+        previous = find_release(options.previous or releases.COMMITS[releases.PREVIOUS])
         candidate = find_release(options.candidate or ours_binary("etcd").parent)
     except ValueError as error:
         parser.error(str(error))

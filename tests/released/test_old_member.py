@@ -24,7 +24,9 @@ def test_offline_commands_and_an_old_member_with_a_wal_dir_exclude_each_other(tm
     data = tmp_path / "default.etcd"
 
     def start(**more):
-        return start_reference_etcd(tmp_path, binary=released_etcd(), flags=[f"--wal-dir={tmp_path}/wal"], **more)
+        return start_reference_etcd(
+            tmp_path, binary=released_etcd("0.4.1"), flags=[f"--wal-dir={tmp_path}/wal"], **more
+        )
 
     def etcdutl(*words):
         command = [ours_binary("etcdutl"), *words, "--timeout=100ms", f"--data-dir={data}"]

@@ -18,6 +18,7 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import start_reference_etcd
 from tests.released.stored_data import DIRECT, FLAGS, FOLDER, auto_joined, connect, read_cluster_state, read_state, run
+from tools.releases import PREVIOUS
 
 STORED = {
     "etcdpy-0.1.0": ("stopped.etcd", "killed.etcd", "snapshot.db"),
@@ -83,8 +84,24 @@ def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str)
 
 
 @pytest.mark.parametrize("name", ["killed.etcd", "3.7.etcd"])
+def test_a_rollback_to_the_previous_release_keeps_all_data(tmp_path, name):
+    previous = released_etcd()
+    unpack(f"etcdkit-{PREVIOUS}", tmp_path)
+    expected = json.loads((tmp_path / "expected.json").read_text())[name]
+
+    for step, binary in enumerate([ours_binary("etcd"), previous, ours_binary("etcd")]):
+        with start_reference_etcd(tmp_path, binary=binary, data_dir=tmp_path / name, flags=FLAGS, wait=False) as member:
+            assert read_state(member) == expected
+            with connect(member) as root:
+                root.maintenance.disarm()
+                root.kv.put(b"/new/%d" % step, b"kept")
+            expected = read_state(member)
+        assert "self-repair:" not in (tmp_path / "default.log").read_text()
+
+
+@pytest.mark.parametrize("name", ["killed.etcd", "3.7.etcd"])
 @pytest.mark.parametrize(("release", "stored"), [("0.4.1", "etcdkit-0.4.0"), ("0.3.0", "etcdkit-0.3.0")])
-def test_the_previous_release_refuses_a_converted_store_and_opens_its_export(tmp_path, name, release, stored):
+def test_a_release_before_0_5_refuses_a_converted_store_and_opens_its_export(tmp_path, name, release, stored):
     previous = released_etcd(release)
     unpack(stored, tmp_path)
     converted, exported = tmp_path / name, tmp_path / "exported.etcd"

@@ -17,7 +17,7 @@ from tests.reference_cluster import start_reference_cluster
 
 LEADERS = {
     "ours": lambda: ours_binary("etcd"),
-    "released": released_etcd,
+    "released": lambda: released_etcd("0.4.1"),
     "3.5": lambda: go_etcd("3.5.36") / "etcd",
 }
 # 0: the lease does not exist.

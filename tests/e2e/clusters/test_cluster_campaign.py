@@ -3,8 +3,7 @@
 No acknowledged write is lost, the history is linearizable, watches are complete, all members hold the same in the end.
 No put is applied twice.
 
-ETCDKIT_CLUSTER_ROUNDS sets the rounds (10 in `make test`); a failure names the seed. ETCDKIT_RELEASE_BIN names the
-`bin` folder of an earlier release of etcdkit, for mixed clusters with it.
+ETCDKIT_CLUSTER_ROUNDS sets the rounds (10 in `make test`); a failure names the seed.
 """
 
 from __future__ import annotations
@@ -148,7 +147,7 @@ def test_a_mixed_cluster_is_linearizable_when_its_leader_fails(tmp_path: Path, l
 @pytest.mark.parametrize("leads", ["ours", "release"])
 @pytest.mark.timeout(120 + ROUNDS * 30)
 def test_a_cluster_with_an_earlier_release_is_linearizable_when_its_leader_fails(tmp_path: Path, leads: str) -> None:
-    others = dict.fromkeys([1, 2] if leads == "ours" else [0], released_etcd())
+    others = dict.fromkeys([1, 2] if leads == "ours" else [0], released_etcd("0.4.1"))
     board = running_board(tmp_path, 3, others=others)
     asyncio.run(_campaign(board, [_fail_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
 

@@ -16,7 +16,7 @@ from tests.reference_cluster import start_reference_cluster
 SHORT_LOG = ("--experimental-snapshot-catchup-entries=5",)
 PROGRAMS = {
     "ours": lambda: ours_binary("etcd"),
-    "released": released_etcd,
+    "released": lambda: released_etcd("0.4.1"),
     "upstream": lambda: reference_binary("etcd"),
 }
 RECEIVER_STEPS = ("receiving database snapshot", "received and saved", "applying snapshot", "applied snapshot")
