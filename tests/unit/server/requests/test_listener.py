@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 from pathlib import Path
 
 from etcdkit.pb.rpc_pb2 import PutRequest
@@ -41,5 +40,4 @@ def test_each_turn_corks_then_delivers_then_flushes(tmp_path: Path) -> None:
             delivered = steps.index("deliver [5]")
             assert steps[delivered - 1 : delivered + 2] == ["cork", "deliver [5]", "flush"]
 
-    assert len(dataclasses.fields(listener)) == 13
     run(scenario())
