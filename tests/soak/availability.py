@@ -3,7 +3,7 @@
 import time
 from collections import Counter
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from etcdkit.base.errors import EtcdError
 
@@ -51,6 +51,11 @@ class Availability:
     def begin(self, name, bound, term):
         self.end(term)
         self._steps.append(Step(name, bound, self._clock(), term))
+
+    def extend_bound(self, seconds):
+        """Allow the current step a longer outage, for a fault whose duration is known only afterwards."""
+        step = self._steps[-1]
+        step.bound = replace(step.bound, outage_seconds=step.bound.outage_seconds + seconds)
 
     def end(self, term):
         step = self._steps[-1]

@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import itertools
+import math
 import shutil
 import time
 from contextlib import suppress
@@ -30,7 +31,8 @@ SLOW = Bound(outage_seconds=10, elections=0)
 # Requests time out, but the leader must stay: these disks are too slow for an election.
 VERY_SLOW = Bound(outage_seconds=OUTAGE_SECONDS_MAX, elections=0)
 # Upstream answers nothing while it defragments. If it leads, no member can renew a lease until it has finished.
-UPSTREAM_BLOCKS = Bound(outage_seconds=OUTAGE_SECONDS_MAX, elections=0)
+# The duration of the defragmentation is added to this bound.
+UPSTREAM_BLOCKS = Bound(outage_seconds=NO_FAULT.outage_seconds, elections=0)
 
 
 class Routine:
@@ -83,11 +85,15 @@ class Routine:
 
     async def defragment(self, number=None):
         number = self.chance.randrange(self.board.size) if number is None else number
-        if self.board.members[number].binary == self._upstream:
+        is_upstream = self.board.members[number].binary == self._upstream
+        if is_upstream:
             await self.begin("fault: upstream defragments", UPSTREAM_BLOCKS)
         async with self.board.client(number) as client:
             await retry(client.kv.get, b"logged in")
+            began_at = time.monotonic()
             await client.maintenance.defragment(timeout=PATIENCE_SECONDS)
+            if is_upstream:
+                self.load.availability.extend_bound(math.ceil(time.monotonic() - began_at))
 
     async def overlap_maintenance(self):
         """Scripts that do not know of each other work on one member."""

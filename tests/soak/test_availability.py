@@ -63,3 +63,16 @@ def test_idle_time_is_no_outage():
     for run.now in range(60):
         run.availability.skip_idle_time()
     assert not run.end()
+
+
+def test_an_extended_bound_holds_only_for_its_step():
+    now = 0
+    availability = Availability(term=1, clock=lambda: now)
+    availability.extend_bound(3)
+    now = 8
+    availability.skip_idle_time()
+    availability.begin("next", NO_FAULT, term=1)
+    now = 16
+    availability.succeed("put")
+
+    assert availability.find_violations() == ["next at 0.1 min: no put for 8.0 s, above 5 s"]
