@@ -23,17 +23,15 @@ def rescue_advice(data_dir: Path, wal_dir: Path | None) -> str:
     return f"{_REPLACE} run: {rescue_command(data_dir, wal_dir)}"
 
 
-def without_advice(text: str) -> str:
-    """Return only the cause of a refusal: while a member repairs itself, the operator must not replace it."""
-    return text.partition(_REPLACE)[0].rstrip(". ")
+def find_data_dir(file: Path) -> Path | None:
+    return next((parent.parent for parent in file.absolute().parents if parent.name == "member"), None)
 
 
 def rescue_hint(file: Path) -> str:
     """Return the advice for a corrupt file: one below a data directory whose log is not known here, or a copy."""
     file = file.absolute()
-    for parent in file.parents:
-        if parent.name == "member":
-            return f"{_REPLACE} (adding any --wal-dir as --from-wal-dir) run: {rescue_command(parent.parent)}"
+    if data_dir := find_data_dir(file):
+        return f"{_REPLACE} (adding any --wal-dir as --from-wal-dir) run: {rescue_command(data_dir)}"
     snap = f"{file}.etcd/member/snap"
     steps = [
         shlex.join(["mkdir", "-p", snap]),

@@ -6,6 +6,7 @@ import logging
 import shlex
 
 from etcdkit.base.ids import format_id
+from etcdkit.base.invariant import StorageError
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.settings.config import Config
@@ -32,7 +33,7 @@ class RepairContext:
             self.listed = {}
         self.listed_urls = [url for name, urls in self.listed.items() if name != config.name for url in urls]
 
-    def inspect(self, damage: str = "") -> Facts:
+    def inspect(self, damage: StorageError | None = None) -> Facts:
         """Return the facts of the directory, with those of the flags and of this start."""
         facts = inspect(self.data_dir, damage=damage)
         repair, config = facts.repair, self.config

@@ -50,14 +50,13 @@ class SelfRepair:
         """Return the member's server, after the repairs and waits that its files need."""
         context = self._context
         facts = context.inspect()
-        damage: StorageError | None = None
         is_retry = False
         while True:
             outcome = decide(facts)
             if isinstance(outcome, StartRefusal):
                 if outcome.obstacle:
                     log_warn(context.log, "self-repair: not attempted", reason=outcome.obstacle)
-                raise damage if damage and str(damage) == str(outcome) else outcome
+                raise outcome.damage or outcome
             if isinstance(outcome, Repair):
                 is_retry = True
                 if await self._carry_out(facts, outcome):
@@ -72,11 +71,11 @@ class SelfRepair:
                 server = open_server(outcome, identity)
             except (StoreDamaged, BoltError) as error:
                 is_retry = True
-                damage, facts = error, context.inspect(damage=str(error))
+                facts = context.inspect(damage=error)
                 continue
-            del damage  # its traceback would keep the facts, and so the old WAL segments, open
             if is_retry:
-                gc.collect()  # So do the cycles of caught errors, which `etcd` freezes after the start.
+                # The cycles of caught errors keep old WAL segments open, and `etcd` freezes them after the start.
+                gc.collect()
             self._on_opened(server, outcome)
             return server
 

@@ -20,6 +20,7 @@ from __future__ import annotations
 import shlex
 from typing import Final
 
+from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_pb2 import ConfChange
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Snapshot
 from etcdkit.server.bootstrap.snapshot_from_store import make_snapshot
@@ -31,7 +32,8 @@ from etcdkit.server.datadir.repairs import Repair, plan_repair
 from etcdkit.state.members import Member
 from etcdkit.state.members.membership import conf_state_of, make_v2store
 from etcdkit.state.members.versions import behavior_of
-from etcdkit.storage.rescue_command import rescue_advice
+from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.rescue_command import find_data_dir, rescue_advice
 from etcdkit.storage.schema import buckets, records
 
 _UNUSABLE: Final = {State.LOCKED: Reason.LOCKED, State.TOO_NEW: Reason.TOO_NEW, State.UNREADABLE: Reason.UNREADABLE}
@@ -47,7 +49,7 @@ def decide(facts: Facts) -> Plan | Repair | StartRefusal:
 
 def decide_by_files(facts: Facts) -> Plan | StartRefusal:
     if facts.damage:
-        return StartRefusal(Reason.STORE_CORRUPT, facts.damage)
+        return _refuse_damage(facts.damage)
     for row in (find_unusable, find_mismatch, _corrupt_log, _missing_log, _corrupt_database, _log_behind):
         if refusal := row(facts):
             return refusal
@@ -60,6 +62,13 @@ def decide_by_files(facts: Facts) -> Plan | StartRefusal:
         index = facts.log.recorded[-1].index
         return _refuse(facts, Reason.SNAP_MISSING, f"{facts.data_dir.snap} has no intact .snap file of index {index}")
     return Plan(facts, action, source, snapshot)
+
+
+def _refuse_damage(damage: StorageError) -> StartRefusal:
+    # For a file elsewhere, the advice only works on a copy, so it cannot disturb a repair.
+    if isinstance(damage, StoreDamaged) and find_data_dir(damage.file):
+        return StartRefusal(Reason.STORE_CORRUPT, damage.finding, advice=damage.advice, damage=damage)
+    return StartRefusal(Reason.STORE_CORRUPT, str(damage), damage=damage)
 
 
 def find_unusable(facts: Facts) -> StartRefusal | None:
@@ -90,7 +99,7 @@ def refuse_missing_log(facts: Facts) -> StartRefusal:
     text = f"{data_dir.member} has data, but {data_dir.wal} has no log. Check --wal-dir and its volume first"
     if facts.database.state == State.ABSENT and not facts.imported:
         command = shlex.join(["mv", str(data_dir.member), f"{data_dir.member}.old"])
-        return StartRefusal(Reason.LOG_MISSING, f"{text}. To start without data, run: {command}")
+        return StartRefusal(Reason.LOG_MISSING, text, advice=f"To start without data, run: {command}")
     text += ". To start without data, move the data directory away. Go on only if the log is lost"
     return _refuse(facts, Reason.LOG_MISSING, text)
 
@@ -112,8 +121,9 @@ def _log_behind(facts: Facts) -> StartRefusal | None:
     if is_own and later.index > log.last_index and not (log.is_just_restored or facts.is_old_layout):
         return StartRefusal(
             Reason.LOG_BEHIND,
-            f"{facts.data_dir.snap} has a snapshot of index {later.index}, {end}. Check --wal-dir and its volume "
-            f"first. If you put back older data on purpose, run: {shlex.join(['rm', *map(str, facts.unrecorded)])}",
+            f"{facts.data_dir.snap} has a snapshot of index {later.index}, {end}",
+            advice="Check --wal-dir and its volume first. "
+            f"If you put back older data on purpose, run: {shlex.join(['rm', *map(str, facts.unrecorded)])}",
         )
     return None
 
@@ -182,4 +192,4 @@ def _choose_snapshot(facts: Facts, source: DatabaseFacts) -> Snapshot | None:
 
 
 def _refuse(facts: Facts, reason: Reason, cause: str) -> StartRefusal:
-    return StartRefusal(reason, f"{cause}. {rescue_advice(facts.data_dir.path, facts.data_dir.separate_wal)}")
+    return StartRefusal(reason, cause, advice=rescue_advice(facts.data_dir.path, facts.data_dir.separate_wal))

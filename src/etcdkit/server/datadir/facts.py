@@ -7,6 +7,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_pb2 import ConfChange
 from etcdkit.pb.raft_values import HardState, Snapshot
@@ -176,7 +177,7 @@ class Facts:
     auto_join_cluster_id: int = 0
     store_file: Path | None = None  # see `find_store_file`
     fingerprint: Fingerprint = Fingerprint()
-    damage: str = ""  # that an attempt to start has found in a database
+    damage: StorageError | None = None  # that an attempt to start has found in a database
     repair: RepairFacts = field(default_factory=RepairFacts)
 
     @property

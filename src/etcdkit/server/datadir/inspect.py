@@ -38,7 +38,9 @@ from etcdkit.storage.wal.reader import read_unlocked
 _CLUSTER_BUCKETS: Final = (buckets.META, buckets.CLUSTER, buckets.MEMBERS, buckets.MEMBERS_REMOVED)
 
 
-def inspect(data_dir: DataDir, *, verify: bool = False, open_stores: bool = True, damage: str = "") -> Facts:
+def inspect(
+    data_dir: DataDir, *, verify: bool = False, open_stores: bool = True, damage: StorageError | None = None
+) -> Facts:
     """`verify`: read all records of a store. Without `open_stores`, read only its ID: LMDB may crash on it.
 
     `damage` is the corruption that an attempt to start has found.
@@ -243,7 +245,7 @@ def _may_need_repair(facts: Facts) -> bool:
 def _read_for_repair(facts: Facts) -> None:
     from etcdkit.server.datadir.inspect_repair import read_repair_facts
 
-    without_store = replace(facts, database=DatabaseFacts(path=facts.data_dir.db), second=None, damage="")
+    without_store = replace(facts, database=DatabaseFacts(path=facts.data_dir.db), second=None, damage=None)
     if facts.received is None:
         _find_received(without_store)
     if facts.imported is None:

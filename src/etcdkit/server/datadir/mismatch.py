@@ -27,14 +27,14 @@ def find_mismatch(facts: Facts) -> StartRefusal | None:
     cause = next(filter(None, (row(facts) for row in rows)), None)
     if cause is None:
         return None
-    text = f"{cause}. Check --data-dir, --wal-dir and their volumes first"
+    advice = "Check --data-dir, --wal-dir and their volumes first"
     if _other_id(facts):
-        text += advise_on_copied_store(facts)
+        advice += advise_on_copied_store(facts)
     if facts.database.is_intact and not _two_databases(facts):  # of two, it may be the outdated one
         command = rescue_command(facts.data_dir.path, database=facts.database.path)
-        text += ". If the cluster has a quorum, replace this member"
-        text += f". Otherwise, to make a new cluster from that database alone, run: {command}"
-    return StartRefusal(Reason.MISMATCH, text)
+        advice += ". If the cluster has a quorum, replace this member"
+        advice += f". Otherwise, to make a new cluster from that database alone, run: {command}"
+    return StartRefusal(Reason.MISMATCH, cause, advice=advice)
 
 
 def advise_on_copied_store(facts: Facts) -> str:

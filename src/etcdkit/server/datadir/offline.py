@@ -30,8 +30,9 @@ def _decide_without_repair(facts: Facts) -> Plan | StartRefusal:
     if isinstance(outcome, Plan):
         outcome = find_barred_store(outcome) or outcome
     if isinstance(outcome, StartRefusal) and isinstance(repair := decide(facts), Repair):
-        advice = str(outcome).removeprefix(repair.cause).lstrip(". ")
-        return StartRefusal(outcome.reason, f"{repair.cause}. First start the member: it tries a self-repair. {advice}")
+        rest = outcome.advice if repair.reason == outcome.reason else str(outcome).lstrip(". ")
+        advice = f"First start the member: it tries a self-repair. {rest}"
+        return StartRefusal(outcome.reason, repair.cause, advice=advice)
     return outcome
 
 
@@ -53,7 +54,7 @@ def get_database(facts: Facts) -> DatabaseFacts:
         if outcome.reason != Reason.LOG_MISSING:
             raise outcome
         if database.state == State.CORRUPT:
-            raise StartRefusal(Reason.LOG_MISSING, f"{database.error}. {outcome}")
+            raise StartRefusal(Reason.LOG_MISSING, f"{database.error}. {outcome.cause}", advice=outcome.advice)
     elif facts.log.is_intact and outcome.source is not database:
         raise StorageError(
             f"{database.path} is missing or out of date: start the member once, so that it makes a new one"

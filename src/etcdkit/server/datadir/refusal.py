@@ -27,10 +27,17 @@ class Reason(StrEnum):
 
 
 class StartRefusal(StorageError):
-    def __init__(self, reason: Reason, text: str, obstacle: str = "") -> None:
-        super().__init__(text)
+    """A repair reports only the `cause`: while a member repairs itself, the operator must not follow the `advice`."""
+
+    def __init__(
+        self, reason: Reason, cause: str, *, advice: str = "", obstacle: str = "", damage: StorageError | None = None
+    ) -> None:
+        super().__init__(f"{cause}. {advice}" if advice else cause)
         self.reason = reason
+        self.cause = cause
+        self.advice = advice
         self.obstacle = obstacle  # why self-repair does not help
+        self.damage = damage  # the error of an attempt to start, if this refusal only repeats it
 
     def with_obstacle(self, obstacle: str) -> StartRefusal:
-        return StartRefusal(self.reason, str(self), obstacle)
+        return StartRefusal(self.reason, self.cause, advice=self.advice, obstacle=obstacle, damage=self.damage)

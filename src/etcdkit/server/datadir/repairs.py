@@ -24,7 +24,7 @@ from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.state.members.roster import merge_rosters
-from etcdkit.storage.rescue_command import rescue_command, without_advice
+from etcdkit.storage.rescue_command import rescue_command
 
 _DIFFERS: Final = "the repaired store differs from that of a peer"
 _SUSPECT: Final = "the last run found corruption"
@@ -75,7 +75,7 @@ def find_barred_store(plan: Plan) -> StartRefusal | None:
     if not repair.record.differs or repair.is_accepted or not plan.keeps_store:
         return None
     advice = f"Replace this member. To use that store anyway, run: {plan.facts.data_dir.record.accept_command}"
-    return StartRefusal(Reason.STORE_DIFFERS, f"{_DIFFERS}. {advice}")
+    return StartRefusal(Reason.STORE_DIFFERS, _DIFFERS, advice=advice)
 
 
 def describe_guards(facts: Facts) -> list[str]:
@@ -109,8 +109,7 @@ def _new_store(facts: Facts, refusal: StartRefusal) -> Repair | StartRefusal:
         return refusal
     if obstacle := _find_store_obstacle(facts):
         return refusal.with_obstacle(obstacle)
-    reason = refusal.reason
-    cause = _DIFFERS if reason == Reason.STORE_DIFFERS else without_advice(str(refusal))
+    reason, cause = refusal.reason, refusal.cause.rstrip(". ")
     if repair.donors is None and not place.is_alone:
         return _wait_for_donor(facts, reason, cause, _NOT_ASKED)
     peers = repair.donors or []

@@ -34,6 +34,8 @@ class StoreDamaged(StorageError):
     """Names the file, what is corrupt in it, and the recovery steps."""
 
     def __init__(self, file: Path, what: str) -> None:
+        self.file = file
         self.what = what
         self.finding = f"{file} is corrupt: {what}"
-        super().__init__(f"{self.finding}. {rescue_hint(file)}")
+        self.advice = rescue_hint(file)
+        super().__init__(f"{self.finding}. {self.advice}")

@@ -270,9 +270,9 @@ def test_a_leftover_bbolt_file_is_kept_unless_it_is_newer_than_the_store(old, tm
 
 def test_an_earlier_store_is_not_rebuilt_from_a_log_that_may_lack_its_first_keys(old):
     """If only `db` was restored, earlier releases left no sign of that but a snapshot."""
-    assert inspect(old, damage="corrupt").repair.rebuild_index is None
+    assert inspect(old, damage=StorageError("corrupt")).repair.rebuild_index is None
     prepare_store(plan_start(old), silent_logger())
-    facts = inspect(old, damage="corrupt")
+    facts = inspect(old, damage=StorageError("corrupt"))
     assert facts.log.snapshot.index and facts.repair.rebuild_index is None
 
 
