@@ -53,3 +53,6 @@ jobs:
         run: unshare --user --map-root-user --net --mount true
       # FIRST gives the simulator new seeds each week.
       - run: FIRST=$((GITHUB_RUN_NUMBER * 1000)) make ${{ matrix.target }}
+      - name: Check that ordinary seeds find a planted bug
+        if: matrix.target == 'sim'
+        run: .venv/bin/python -m tests.sim.hunt --usual "a promise leaves before what it promises is on disk"

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+from dataclasses import replace
 
 from etcdkit.base.stale_build import prefer_sources
 
@@ -18,12 +19,16 @@ from etcdkit.base.stale_build import prefer_sources
 def main() -> int:
     prefer_sources()
     from tests.sim.bugs import BUGS
+    from tests.sim.planting import usual
 
     parser = argparse.ArgumentParser()
     parser.add_argument("name", choices=BUGS, metavar="NAME")
     parser.add_argument("--rate", type=int, metavar="SEEDS")
+    parser.add_argument("--usual", action="store_true", help="without the script or settings that favor this bug")
     options = parser.parse_args()
     bug = BUGS[options.name]
+    if options.usual:
+        bug = replace(bug, world=usual, script=None)
     if options.rate:
         print(sum(bool(bug.find_fault(seed)) for seed in range(options.rate)), "of", options.rate)
         return 0
