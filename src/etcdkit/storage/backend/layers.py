@@ -141,6 +141,8 @@ class Layers:
         prefetcher, began = self._prefetcher, perf_counter()
         if record in prefetcher.large_records:
             prefetcher.load_large(self._reader.txn, record)
+        elif prefetcher.cold_look_ups:
+            prefetcher.load_cold(self._reader.txn, record)
         value: bytes | None = self._get_stored(record, None, self._records_db)
         if value is None and (appended := self._appended.get(record)) is not None:
             return appended

@@ -6,6 +6,7 @@ load megabytes for each value, and evict as much. Where one page is too little, 
     a scan that has read from the disk      the next leaves, and their values
     a look-up that has read from the disk   the pages around it, if the store fits into memory or look-ups go in order
     a large value                           all its pages, before it is read
+    a look-up soon after a cold one         the same, if the cold value had several pages
 
 These are hints, which never change a result. Readers end their step when `disk_reads` grows. The clock only saves a
 system call: on cached pages, steps have the same size however slow the machine is.
@@ -27,9 +28,9 @@ from etcdkit.storage.schema import buckets
 # A read that takes less time has not waited for a disk.
 DISK_SECONDS_MIN: Final = 0.000_02
 # Scans load whole windows. Cloud disks limit the number of requests, and neighbouring pages are often needed soon.
-WINDOW_BYTES: Final = 64 * 1024
+WINDOW_BYTES: Final = 128 * 1024
 # How far a scan prefetches. A sync of the WAL may queue behind it: 8 ms at 125 MB/s.
-AHEAD_WINDOWS: Final = 16
+AHEAD_WINDOWS: Final = 8
 AHEAD_LEAVES: Final = 128
 # So many of those are searched for values at once. The others arrive meanwhile.
 SEARCHED_LEAVES: Final = 64
@@ -43,6 +44,8 @@ NEAR_PAGES: Final = 16
 RECENT_LOOK_UPS: Final = 8
 # A smaller value costs at most eight disk reads.
 LARGE_VALUE_BYTES: Final = 32 * 1024
+# After a smaller value of several pages came from the disk, so many look-ups prefetch their own pages.
+COLD_LOOK_UPS: Final = 16
 MEMORY_CHECK_SECONDS: Final = 1.0
 
 _RECORDS: Final = buckets.NAMES[buckets.KEY]
@@ -60,6 +63,7 @@ class Prefetcher:
         self.large_records: dict[bytes, range | None] = {}
         self._disk_input = system.count_disk_input()
         self._cold_rounds = 0
+        self.cold_look_ups = 0  # How many more look-ups should call `load_cold`.
         self._recent_pages: deque[int] = deque(maxlen=RECENT_LOOK_UPS)
         self._fits = False
         self._check_memory_at = 0.0
@@ -136,6 +140,12 @@ class Prefetcher:
             pages = self.large_records[record] = self._open_tree(txn, _RECORDS).find_pages(record)
         self._file.prefetch(pages.start, len(pages))
 
+    def load_cold(self, txn: Any, record: bytes) -> None:
+        """Prefetch a record of unknown size, so that it needs one disk request instead of one for each page."""
+        self.cold_look_ups -= 1
+        pages = self._open_tree(txn, _RECORDS).find_pages(record)
+        self._file.prefetch(pages.start, len(pages))
+
     def load_around(self, txn: Any, record: bytes) -> None:
         """Prefetch the neighbours of a record that came from the disk, if they are likely to be read."""
         pages = self._open_tree(txn, _RECORDS).find_pages(record)
@@ -144,6 +154,8 @@ class Prefetcher:
             self._file.prefetch(pages.stop, size)
         elif self._fits_into_memory():
             self._file.prefetch(pages.start - pages.start % size, size)
+        elif len(pages) > 1 and record not in self.large_records:
+            self.cold_look_ups = COLD_LOOK_UPS
         self._recent_pages.append(pages.stop)
         self.skip_earlier_reads()
 

@@ -55,6 +55,20 @@ def store(filled, tmp_path, monkeypatch):
         yield store
 
 
+@pytest.fixture
+def hints(store, monkeypatch):
+    """The size of each range that is prefetched after the store's start."""
+    sizes, advise = [], os.posix_fadvise
+
+    def record(fd, offset, size, advice):
+        if advice == os.POSIX_FADV_WILLNEED:
+            sizes.append(size)
+        advise(fd, offset, size, advice)
+
+    monkeypatch.setattr(os, "posix_fadvise", record)
+    return sizes
+
+
 @contextmanager
 def cold(store):
     """Evict the store's file. Afterwards, the result has the pages that were read, and the waits for them."""
@@ -135,6 +149,30 @@ def test_a_large_value_is_not_read_page_by_page(store, after):
 
     assert disk.waits < 100
     assert disk.pages < 250
+
+
+def test_values_of_a_few_pages_are_prefetched_only_while_they_are_cold(store, hints):
+    keys = [b"medium %d" % number for number in range(60)]
+    for key in keys:
+        store.put(key, bytes(5 * PAGE))
+    store.backend.end_batch()
+    store.backend.flush()
+    with cold(store) as disk:
+        for key in reversed(keys):
+            assert bytes(5 * PAGE) in store.range(RangeRequest(key=key)).body
+    assert disk.waits < 3 * len(keys)
+
+    hints.clear()
+    for _ in range(100):
+        assert store.backend.get(KEY, RECORDS[0])
+    assert len(hints) < 50
+
+
+def test_a_scan_asks_for_as_much_at_once_as_the_default_read_ahead(store, hints):
+    with cold(store):
+        store.backend.scan(KEY, b"", None)
+
+    assert min(hints) >= 128 * 1024
 
 
 @pytest.mark.parametrize("has_fadvise", [True, False])
