@@ -105,6 +105,16 @@ class MemoryPlan:
         return int(usual_bytes * max(self.catchup_factor, 1.0))
 
     @property
+    def follower_log_bytes(self) -> int:
+        """The leader's entries while a connected follower lags, if the disk has no room for them."""
+        return 4 * self.catchup_log_bytes
+
+    @property
+    def transfer_log_bytes(self) -> int:
+        """The same while a follower receives a snapshot. Without them, it needs another one."""
+        return max(self.budget_bytes, self.follower_log_bytes)
+
+    @property
     def write_buffer_bytes(self) -> int:
         """Three times this size can be in memory: the live buffer, the frozen one, and LMDB's changed pages."""
         return min(max(self.budget_bytes // 8, WRITE_BUFFER_BYTES_MIN), WRITE_BUFFER_BYTES_MAX)

@@ -17,7 +17,6 @@ from typing import NamedTuple
 import google_crc32c
 
 from etcdkit.pb.raft_values import Entry
-from etcdkit.storage.maintenance_rules import check_spool
 from etcdkit.storage.wal.files import write_whole
 
 
@@ -39,9 +38,8 @@ class SpillFile:
         self.last_index = 0
 
     def write(self, entries: list[Entry]) -> Extent:
-        """Append one piece, unless the disk is nearly full."""
+        """Append one piece."""
         data = marshal.dumps([(entry.term, entry.index, entry.type, entry.data) for entry in entries])
-        check_spool(self._folder, size_bytes=len(data))
         extent = Extent(self.size_bytes, len(data), google_crc32c.value(data))
         write_whole(self._file.fileno(), data, extent.offset)
         self.size_bytes += len(data)

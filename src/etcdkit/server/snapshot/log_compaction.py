@@ -8,6 +8,8 @@ Rules
     entries last for a fraction of a second, and a stall of its disk must not cost a snapshot.
   * What a follower needs after the snapshot that it gets (`send.py`) stays, whatever that flag says.
   * What stays for followers beyond the limit in bytes goes to disk (`log_spill.py`), which has a limit of its own.
+  * If the disk has no room, it stays in memory, within smaller limits. The disk is tried again once those are too small
+    for a snapshot. So a follower catches up if either has enough room.
 
 Upstream: EtcdServer.snapshotIfNeededAndCompactRaftLog (3.6), which counts only entries and does not look at followers.
 """
@@ -71,7 +73,8 @@ class LogCompactor:
         self._catchup_entries = catchup_entries
         plan = MemoryPlan(budget_bytes, catchup_factor=catchup_entries / CATCHUP_ENTRIES_DEFAULT)
         self._catchup_bytes = plan.catchup_log_bytes
-        self._kept_bytes_min = max(budget_bytes, 4 * self._catchup_bytes)
+        self._follower_bytes = plan.follower_log_bytes
+        self._transfer_bytes = plan.transfer_log_bytes
         self._store_bytes = store_bytes
         self._spill = spill
         self._has_spilled = False
@@ -142,14 +145,18 @@ class LogCompactor:
         # A follower that is behind the whole log gets a snapshot anyway.
         needed = [each for each in self._follower_indexes() if offset <= each < index]
         if needed:
-            lowest = self._index_within(self._kept_bytes_max())
+            is_limit_small = self._spill.has_failed and not self._is_log_needed(index)
+            lowest = self._index_within(self._follower_bytes if is_limit_small else self._kept_bytes_max())
             needed = [each for each in needed if each >= lowest]
         self._describe_state(applied_index, conf_state)
         self._maybe_compact(min(needed, default=index))
-        self._spill_excess()
+        if not self._spill.has_failed:
+            self._spill_excess()
 
     def _kept_bytes_max(self) -> int:
-        return self._kept_bytes_min + KEPT_STORES_MAX * self._store_bytes()
+        if self._spill.has_failed:
+            return self._transfer_bytes
+        return self._transfer_bytes + KEPT_STORES_MAX * self._store_bytes()
 
     def _spill_excess(self) -> None:
         marks = self._marks
@@ -158,7 +165,7 @@ class LogCompactor:
         if self._spill.is_busy or marks[last].total_bytes - marks[first].total_bytes < STEP_BYTES:
             return
         self._has_spilled = True
-        self._spill.begin(marks[last].last_index, self._on_spilled)
+        self._spill.begin(marks[last].last_index, self._store_bytes(), self._on_spilled)
         del marks[first + 1 : last]
 
     def _on_spilled(self, dropped: list[Entry]) -> None:
@@ -195,6 +202,7 @@ class LogCompactor:
                 "writes are faster than a follower catches up; it needs another snapshot",
                 limit_bytes=self._kept_bytes_max(),
             )
+            self._spill.has_failed = False
         self._dropped += self._storage.compact(index)
         del self._marks[: self._find_mark(index)]
         return True

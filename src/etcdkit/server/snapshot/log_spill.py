@@ -5,7 +5,9 @@
 Rules
   * One job runs at a time, on the thread that writes the WAL. So new entries cannot arrive faster than old ones leave.
   * Entries stay in memory until their piece is written.
-  * A failure never stops the member. The entries count as compacted, and the follower gets a snapshot.
+  * The files leave room for a defragmentation.
+  * A failure never stops the member. The entries stay in memory. But if others are on disk already, they all count as
+    compacted, because the WAL and the store may need that space. The follower then gets a snapshot.
 """
 
 from __future__ import annotations
@@ -20,8 +22,10 @@ from typing import Final
 from etcdkit.base.log import log_warn
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.errors import LogCompacted
+from etcdkit.raft.sizes import payload_size
 from etcdkit.raft.storage import MemoryStorage, SpilledPiece
 from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.storage.maintenance_rules import check_spare_room
 from etcdkit.storage.spill_file import Extent, SpillFile
 
 # The event loop reads and decodes a piece in about a millisecond.
@@ -47,13 +51,18 @@ class LogSpill:
         self._files: list[SpillFile] = []  # Oldest first. It belongs to the disk thread while `is_busy`.
         self._read_cached = lru_cache(CACHED_PIECES)(SpillFile.read)
         self.is_busy = False
+        self.has_failed = False  # to write. The owner resets it when the disk is worth another try.
 
-    def begin(self, last_index: int, done: Callable[[list[Entry]], None]) -> None:
+    def begin(self, last_index: int, store_bytes: int, done: Callable[[list[Entry]], None]) -> None:
         """Move the entries up to `last_index`, which must be applied. `done` gets those that have left the memory."""
         assert not self.is_busy
         storage = self._storage
         entries = storage.entries(storage.spilled_index() + 1, last_index + 1)
         pieces: list[SpilledPiece] = []
+
+        def write() -> None:
+            check_spare_room(self._get_folder(), store_bytes=store_bytes + payload_size(entries))
+            pieces.extend(map(self._write, _split(entries)))
 
         def finish(error: BaseException | None) -> None:
             self.is_busy = False
@@ -61,10 +70,12 @@ class LogSpill:
                 done(storage.spill(pieces))
             else:
                 self._warn(error)
-                done(storage.compact(last_index) if last_index >= storage.first_index() else [])
+                self.has_failed = True
+                must_drop = self._files and last_index >= storage.first_index()
+                done(storage.compact(last_index) if must_drop else [])
 
         self.is_busy = True
-        self._disk.submit(lambda: pieces.extend(map(self._write, _split(entries))), finish)
+        self._disk.submit(write, finish)
 
     def release(self) -> None:
         """Close the oldest file if all its entries are compacted. Only one, because the WAL waits meanwhile."""
@@ -100,7 +111,7 @@ class LogSpill:
             raise LogCompacted from error
 
     def _warn(self, error: BaseException) -> None:
-        log_warn(self._log, "cannot keep Raft entries on disk; a follower needs another snapshot", error=str(error))
+        log_warn(self._log, "cannot keep Raft entries on disk; a follower may need another snapshot", error=str(error))
 
 
 def _split(entries: list[Entry]) -> Iterator[list[Entry]]:

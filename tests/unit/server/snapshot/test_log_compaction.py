@@ -202,13 +202,30 @@ def test_a_corrupt_piece_counts_as_compacted(small):
     assert len(small.storage.entries(3, 9)) == 6
 
 
-def test_without_room_on_the_disk_the_entries_are_dropped(small, monkeypatch):
+@pytest.mark.parametrize(("is_sending", "kept_mib"), [(False, 7), (True, 15)])
+def test_without_room_on_the_disk_fewer_entries_stay_in_memory(small, monkeypatch, is_sending, kept_mib):
     monkeypatch.setattr("etcdkit.base.disk_space.free_bytes", lambda path: 200 * MIB)
-    small.is_sending = True
-    small.apply(20, LARGE)
+    small.is_sending, small.followers = is_sending, [0]
+    small.apply(kept_mib, LARGE)
+    assert (len(small), small.disk_mib()) == (kept_mib, 0)
+    small.apply(2, LARGE)
 
     assert len(small) <= 4
-    assert small.disk_mib() == 0
+
+
+def test_the_files_leave_room_for_a_defragmentation_and_the_disk_is_tried_again(small, monkeypatch):
+    room_mib = 256 + 8 + 7
+    monkeypatch.setattr("etcdkit.base.disk_space.free_bytes", lambda path: (room_mib - small.disk_mib()) * MIB)
+    small.is_sending = True
+    for _ in range(20):
+        small.apply(1, LARGE)
+        assert small.disk_mib() <= 7
+    assert (len(small), small.disk_mib()) == (12, 0)
+    room_mib = 1000
+    small.apply(30, LARGE)
+
+    assert len(small) > 20
+    assert small.count_in_memory() <= 4
 
 
 def test_a_snapshot_on_disk_does_not_wait_for_a_slow_follower():
