@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from copy import copy
 from random import random
 from typing import Final, Protocol
 
@@ -243,12 +244,8 @@ class SharedWatch:
     def _end(self, response: rpc.WatchResponse) -> None:
         """The member has refused or cancelled the watch."""
         self._owner.ended(self)
-        if self.created is not None and response.created and not response.compact_revision:
-            # The watch was accepted before, so its token has expired; the client can get a new one.
-            self._fail(EtcdError(response.cancel_reason, UNAVAILABLE))
-            return
         for receiver in list(self.receivers):
-            receiver.end(response)
+            receiver.end(copy(response))
 
     def _fail(self, error: EtcdError) -> None:
         self._owner.ended(self)

@@ -10,7 +10,7 @@ Which shared watch a client's watch joins
   * The member has checked permissions when it created the shared watch, and they may have changed since. So a new
     watch joins only after a read with the client's token: a user without read permission for the range cannot join.
 
-If a client does not read, its watches leave the shared ones after BACKLOG_BYTES_MAX, or earlier if memory is short.
+If a client does not read, its busy watches leave the shared ones after BACKLOG_BYTES_MAX, earlier if memory is short.
 Once it has read, they continue after the last event that it was sent.
 
 Upstream: server/proxy/grpcproxy/watch.go, watch_broadcast.go.
@@ -21,7 +21,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from etcdkit.base.errors import EtcdError, NoLeader
+from etcdkit.base.errors import UNAVAILABLE, EtcdError, NoLeader
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.client.rpc.method import KV_RANGE
 from etcdkit.pb import rpc_pb2 as rpc
@@ -35,6 +35,8 @@ from etcdkit.transport.grpc.call import Call
 
 # How many bytes of events a client may leave unread.
 BACKLOG_BYTES_MAX: Final = 4 << 20
+# Watches without new events are paused last: the revision of their last event may be compacted, which would end them.
+QUIET_BACKLOG_BYTES_MAX: Final = 4 * BACKLOG_BYTES_MAX
 # The watch id in responses that belong to no single watch.
 NO_WATCH: Final = -1
 
@@ -75,13 +77,17 @@ class ProxiedWatch:
         self.receive(response.SerializeToString())
 
     def receive(self, message: bytes) -> None:
-        self.stream.send(with_watch_id(message, self.id), len(message))
+        self.stream.send(with_watch_id(message, self.id), len(message), self)
 
     def receive_progress(self, message: bytes) -> None:
         if self.wants_progress:
             self.receive(message)
 
     def end(self, response: rpc.WatchResponse) -> None:
+        if self.is_confirmed and response.created and not response.compact_revision:
+            # The watch was accepted before, so its token has expired; the client can get a new one.
+            self.fail(EtcdError(response.cancel_reason, UNAVAILABLE))
+            return
         self.stream.forget(self)
         if self.is_confirmed:
             response.created = False
@@ -138,16 +144,19 @@ class WatchStream:
         for watch in watches.values():
             self._proxy.leave(watch)
 
-    def send(self, pieces: list[bytes], size: int) -> None:
+    def send(self, pieces: list[bytes], size: int, source: ProxiedWatch | None = None) -> None:
         if self.call.write(pieces):
             return
         accounts = self.call.accounts
         # One large message fills the queue of a fast client, too.
         lacks_room = self._unread_bytes > 0 and accounts is not None and not accounts.streams.allows(size)
+        pauses_all = self._unread_bytes > (BACKLOG_BYTES_MAX if lacks_room else QUIET_BACKLOG_BYTES_MAX)
         self._unread_bytes += size
-        if lacks_room or self._unread_bytes > BACKLOG_BYTES_MAX:
+        if pauses_all:
             for watch in self._watches.values():
                 self._let_wait(watch)
+        elif source is not None and (lacks_room or self._unread_bytes > BACKLOG_BYTES_MAX):
+            self._let_wait(source)
 
     def _let_wait(self, watch: ProxiedWatch) -> None:
         """Stop events for a watch until the client has read."""

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from etcdkit.base.errors import PERMISSION_DENIED, EtcdError, NoLeader
+from etcdkit.base.errors import PERMISSION_DENIED, UNAVAILABLE, EtcdError, NoLeader
 from etcdkit.client.rpc.method import KV_RANGE
 from etcdkit.pb import kv_pb2 as kv
 from etcdkit.pb import rpc_pb2 as rpc
@@ -473,5 +473,38 @@ def test_a_watch_does_not_join_one_that_has_only_a_part_of_a_long_history():
 
         Client(proxy).create()
         await until(lambda: len(member.streams) == 2)
+
+    play(scenario)
+
+
+@pytest.mark.parametrize(("backlogs", "is_paused"), [(1, False), (4, True)])
+def test_a_quiet_watch_of_a_slow_client_is_paused_last(backlogs, is_paused):
+    async def scenario(member, proxy):
+        slow = Client(proxy, room=0)
+        slow.create()
+        busy = await confirmed(member)
+        slow.create(prev_kv=True)
+        await confirmed(member, 1)
+        await slow.read(2)
+        busy.send(events(6, value=bytes(backlogs * BACKLOG_BYTES_MAX)))
+        await until(lambda: busy.is_closed)
+        assert len(slow.stream.shared) == 1
+        slow.cancel(0)  # any further response
+        assert len(slow.stream.shared) == (0 if is_paused else 1)
+
+    play(scenario)
+
+
+def test_a_client_can_log_in_again_if_its_token_expired_before_a_pause():
+    async def scenario(member, proxy):
+        slow = Client(proxy, room=0, token=b"t")
+        slow.create()
+        (await confirmed(member)).send(events(6, value=bytes(BACKLOG_BYTES_MAX)))
+        await slow.read(2)
+        slow.stream.on_drain()
+        await until(lambda: len(member.streams) == 2 and member.streams[1].received)
+        member.streams[1].send(rpc.WatchResponse(watch_id=-1, created=True, canceled=True, cancel_reason="expired"))
+        await until(lambda: slow.call.status or slow.call.written)
+        assert (slow.call.status, slow.call.written) == ((UNAVAILABLE, "expired"), [])
 
     play(scenario)
