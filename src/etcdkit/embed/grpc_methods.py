@@ -31,7 +31,8 @@ from etcdkit.api.v3.lock import LockApi
 from etcdkit.api.v3.maintenance import MaintenanceApi
 from etcdkit.api.v3.range_stream import RangeStreamApi
 from etcdkit.api.v3.top import TopApi
-from etcdkit.api.v3.watch import Scheduler, WatchApi
+from etcdkit.api.v3.watch import WatchApi
+from etcdkit.api.v3.watch_call import Scheduler
 from etcdkit.base.allowance import get_allowance
 from etcdkit.base.errors import UNAVAILABLE, Stopped
 from etcdkit.embed.settings.config import Config

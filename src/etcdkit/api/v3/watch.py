@@ -6,7 +6,8 @@
 Back-pressure: if a call accepts no more data, its stream is blocked in the watchable store, which then makes no events
 for it, and its requests are not read. `on_drain` ends both; the store then syncs the stream, a limited step per turn of
 the event loop. New events are made once for all streams, so they do not wait for the memory budget. Older ones are
-made for each stream, and need room in the budget, unless the stream was up to date a moment ago.
+made for each stream, and need room in the budget, unless the stream was up to date a moment ago. Clients that
+read at once pass slow ones in watch_lane.py.
 
 A new watch of a client that is above its limits is tried again later, and the call's next requests wait behind it.
 Clients take a cancellation as final, and they open all their watches at once after a restart.
@@ -27,7 +28,8 @@ from typing import Final, Protocol
 
 from google.protobuf.message import DecodeError
 
-from etcdkit.api.v3.watch_call import WatchCall
+from etcdkit.api.v3.watch_call import Scheduler, WatchCall
+from etcdkit.api.v3.watch_lane import FastLane
 from etcdkit.base.errors import INTERNAL, NoLeader, RequestTooManyRequests, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
@@ -45,14 +47,6 @@ DELAY_SECONDS_STEP: Final = 0.25
 DELAY_SECONDS_MAX: Final = 4.0
 # A grant that was not used up in so many steps goes to the next stream.
 GRANTED_STEPS_MAX: Final = 100
-
-
-class Scheduler(Protocol):
-    """The event loop's methods that watches need."""
-
-    def call_soon(self, callback: Callable[[], None], /) -> object: ...
-
-    def call_later(self, seconds: float, callback: Callable[[], None], /) -> object: ...
 
 
 class WatchPermission(Protocol):
@@ -92,6 +86,7 @@ class WatchApi:
         self._granted: dict[WatchCall, int] = {}  # with the steps that are left
         self._is_step_due = False
         self._backlog = Account(budget.streams, "")
+        self._lane = FastLane(budget.reserve, loop, self._on_turn)
         watches.limit_memory(self._has_room)
 
     def open(self, call: Call) -> WatchCall:
@@ -160,6 +155,8 @@ class WatchApi:
 
     def drained(self, handler: WatchCall) -> None:
         handler.is_full = False
+        handler.drains += 1
+        self._lane.release(handler)
         if handler.stream_id in self._calls:
             if not handler.delays:
                 handler.call.resume_reading()
@@ -170,6 +167,8 @@ class WatchApi:
         """The call is over: remove its watchers. Also called, without effect, for a call that was ended here."""
         if self._calls.pop(handler.stream_id, None) is not None:
             self._watches.close_stream(handler.stream_id)
+            self._lane.withdraw(handler)
+            self._lane.release(handler)
             self._release(handler)
             self._charge_backlog()
 
@@ -232,13 +231,23 @@ class WatchApi:
             handler.claim = account.claim(max(size_bytes, OUTBOX_BYTES_HIGH), partial(self._on_granted, handler))
             if handler.claim.is_granted:
                 self._granted[handler] = GRANTED_STEPS_MAX
+            elif not self._watches.has_slow_client(stream_id):
+                self._lane.join(handler, size_bytes)
         return handler.claim.is_granted
+
+    def _on_turn(self, handler: WatchCall) -> None:
+        claim = handler.claim
+        assert claim is not None and claim.is_waiting
+        claim.release()
+        handler.claim = claim.account.take(0)  # the part is counted when it is written
+        self._on_granted(handler)
 
     def _on_granted(self, handler: WatchCall) -> None:
         if handler.call.closed:  # when thousands of calls end at once, `on_close` comes many turns later
             self.closed(handler)
             return
         self._granted[handler] = GRANTED_STEPS_MAX
+        self._lane.withdraw(handler)
         handler.is_next = True
         self._watches.resume(handler.stream_id)
         self._step_soon()
@@ -248,3 +257,5 @@ class WatchApi:
             handler.claim.release()
             handler.claim = None
             self._granted.pop(handler, None)
+            if not handler.is_full:
+                self._lane.release(handler)

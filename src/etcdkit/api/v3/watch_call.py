@@ -7,6 +7,7 @@ paused    its older events wait for room in the memory budget
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final, Protocol
 
 from etcdkit.state.watch.response import Item
@@ -15,6 +16,14 @@ from etcdkit.transport.grpc.call import Call
 
 # From this size on, a response is not copied for each of its receivers.
 SHARED_BYTES_MIN: Final = 4096
+
+
+class Scheduler(Protocol):
+    """The event loop's methods that watches need."""
+
+    def call_soon(self, callback: Callable[[], None], /) -> object: ...
+
+    def call_later(self, seconds: float, callback: Callable[[], None], /) -> object: ...
 
 
 class CallOwner(Protocol):
@@ -30,7 +39,7 @@ class CallOwner(Protocol):
 class WatchCall:
     """One call of Watch: the transport's StreamHandler."""
 
-    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "claim", "is_next", "delays", "_owner")
+    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "claim", "is_next", "drains", "delays", "_owner")
 
     def __init__(self, owner: CallOwner, call: Call, stream_id: int, *, requires_leader: bool) -> None:
         self._owner = owner
@@ -40,6 +49,7 @@ class WatchCall:
         self.is_full = False
         self.claim: Claim | None = None  # for older events
         self.is_next = False  # it has waited for a grant, and has not used it yet
+        self.drains = 0  # how often its client has read all of a full call
         self.delays = 0  # how often the request that waits for the limits was tried; 0: none waits
 
     @property

@@ -172,6 +172,7 @@ class Delivery:
     def _leave_behind(self, watcher: Watcher, first_revision: int) -> None:
         self._index.detach(watcher)
         watcher.had_events = True
+        watcher.left_at = first_revision
         self.late.append((watcher, first_revision))
 
     def _send_response(self, buckets: dict[Stream, Bucket], units: list[Unit], head: bytes, last: int) -> None:

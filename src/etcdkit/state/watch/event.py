@@ -25,6 +25,8 @@ from etcdkit.state.watch.response import ENVELOPE_BYTES_MAX, FRAGMENT
 # Revisions are joined into one response up to this size. etcd joins up to 1,000 revisions of any size when it syncs a
 # watcher; clients in other languages refuse messages above 4 MiB, so we stop earlier.
 UNIT_BYTES_MAX: Final = 1 << 20
+# A revision whose previous values have more is large.
+LARGE_PREVIOUS_BYTES: Final = 4 << 20
 
 # A watcher's options, as bits. Watchers of one stream with the same keys and options share their responses.
 NO_PUT: Final = 1
@@ -114,6 +116,10 @@ class WatchEvent:
             data = self._with_previous = self.change.encode_event(previous)
         return data
 
+    def forget_previous(self) -> None:
+        self._with_previous = None
+        self.previous_bytes = 0
+
 
 class Unit:
     """Events of whole revisions, for watchers with equal options. `pieces`: the tails of its responses, usually one."""
@@ -163,13 +169,18 @@ def load_previous(
     """Load previous values, up to the end of the revision in which they reach a limit. 0 disk reads is no limit.
 
     A deletion of a few bytes can have a large one. Return the number of events, and the bytes that were newly loaded.
+    The events end before a revision that turns out to be large, so there may be none.
     """
     size = known_bytes = 0
+    revision_start = size_before = 0
     disk_reads = source.disk_reads
     for at, event in enumerate(events):
-        is_enough = size >= enough_bytes or 0 < enough_disk_reads <= source.disk_reads - disk_reads
-        if is_enough and event.revision != events[at - 1].revision:
-            return at, size - known_bytes
+        if event.revision != events[revision_start].revision:
+            if size >= enough_bytes or 0 < enough_disk_reads <= source.disk_reads - disk_reads:
+                return at, size - known_bytes
+            revision_start, size_before = at, size
+        elif size - size_before > LARGE_PREVIOUS_BYTES:
+            return revision_start, size - known_bytes
         if not bits & event.skip_bit:
             known_bytes += event.previous_bytes
             event.encode_with_previous(source)

@@ -5,8 +5,8 @@ etcd has made all events of such a watcher before the compaction, so it does not
 
     compaction at R  ->  wait while a watcher needs R or less  ->  the hold moves to R  ->  those below are canceled
 
-The wait has two limits, so that no client keeps the store from shrinking. A wait for memory counts, too: slow
-clients decide how long it takes.
+The wait has limits, so that no client keeps the store from shrinking. A stream's wait for memory does not count, unless
+its own client is slow. A stream whose time is over loses its hold alone, and so leaves the memory to the others.
 """
 
 from __future__ import annotations
@@ -20,8 +20,10 @@ from etcdkit.state.watch.watcher import UNSYNCED, Stream
 
 # The time, in all, for which only blocked streams are behind. `etcdctl compaction --physical` waits for 5 seconds.
 BLOCKED_SECONDS_MAX: Final = 2.0
-# The whole wait: enough for several passes over a revision of a million events.
+# The wait for one stream: enough for several passes over a revision of a million events.
 WAIT_SECONDS_MAX: Final = 60.0
+# With waits for memory. Clients that barely read can hold it for hours, and the store would reach its quota.
+TOTAL_SECONDS_MAX: Final = 600.0
 
 
 class HistoryHold:
@@ -31,6 +33,7 @@ class HistoryHold:
         self._source = source
         self._target: int | None = None  # the compaction that waits
         self._ticked_at: float | None = None  # during this wait
+        self._paused_seconds: dict[int, float] = {}  # by stream id
         self._waited_seconds = self._blocked_seconds = 0.0
 
     def begin(self) -> None:
@@ -58,11 +61,26 @@ class HistoryHold:
             self._waited_seconds += seconds
             if all(stream.is_blocked for stream in behind):
                 self._blocked_seconds += seconds
-            if not behind or self._blocked_seconds >= BLOCKED_SECONDS_MAX or self._waited_seconds >= WAIT_SECONDS_MAX:
+            for stream in behind:
+                if self._count_own_seconds(stream, seconds) >= WAIT_SECONDS_MAX:
+                    stream.lost_below = self._target
+            is_over = self._blocked_seconds >= BLOCKED_SECONDS_MAX or self._waited_seconds >= TOTAL_SECONDS_MAX
+            if is_over or all(stream.lost_below == self._target for stream in behind):
                 self._move_to(self._target)
         self.on_compaction(streams)
 
+    def _count_own_seconds(self, stream: Stream, tick_seconds: float) -> float:
+        """Return how much of the wait counts against the stream."""
+        if stream.has_slow_client:
+            return self._waited_seconds
+        paused_seconds = self._paused_seconds.get(stream.stream_id, 0.0)
+        if stream.is_paused and not stream.is_blocked:
+            paused_seconds += tick_seconds
+            self._paused_seconds[stream.stream_id] = paused_seconds
+        return self._waited_seconds - paused_seconds
+
     def _move_to(self, revision: int) -> None:
+        self._paused_seconds.clear()
         self._source.hold_for_watchers(revision)
         self._target = self._ticked_at = None
         self._waited_seconds = self._blocked_seconds = 0.0

@@ -1,4 +1,4 @@
-"""A large revision: collects the responses for a revision with many events, slice by slice.
+"""A large revision: collects the responses for a revision with many events or large previous values, slice by slice.
 
 A watcher gets all events of a revision at once, but to encode 100,000 of them takes a second. So each group of watchers
 with equal keys and options has a response that grows, and that is sent after the last slice.
@@ -17,6 +17,8 @@ from etcdkit.state.watch.event import PREV_KV, PreviousValues, Unit, UnitBuilder
 
 # Events that are encoded between two yields: about 2 ms with their previous values. Fewer if they are large.
 STEP_EVENTS: Final = 250
+# Previous values up to this size stay with their slice, for the other groups.
+KEPT_PREVIOUS_BYTES_MAX: Final = 8192
 
 
 class LargeRevision:
@@ -40,6 +42,8 @@ class LargeRevision:
             if not bits & event.skip_bit:
                 chunks.append(event.encode_with_previous(self._source) if bits & PREV_KV else event.encode())
                 self._step_bytes += len(event.change.kv_bytes) + event.previous_bytes
+                if event.previous_bytes > KEPT_PREVIOUS_BYTES_MAX:
+                    event.forget_previous()
             self._step_events += 1
             if self._step_events >= STEP_EVENTS or self._step_bytes >= SLICE_BYTES:
                 self._add(group, chunks, bits)

@@ -8,7 +8,8 @@ and others whose cursor is in the range of revisions that is read for it. If the
 queue, so none starves; and since the first one always advances, all of them finish. Every second step begins with the
 watcher that is furthest behind. So it reaches the others, and from then on they share their reads.
 
-A large revision is a job of many steps. Its streams or watchers are in no queue meanwhile.
+A large revision is a job of many steps. Its streams or watchers are in no queue meanwhile. Large previous values
+show only when they are loaded: then `load_previous` stops, and the revision is large for those watchers alone.
 
 Older events are made for each stream, so a step first asks `has_room`. If refused, the stream is paused: what was
 refused is in no queue until `resume`.
@@ -31,10 +32,10 @@ from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import Backlog
 from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
-from etcdkit.state.watch.event import PREV_KV, ChangeSource, Unit, WatchEvent, load_previous
+from etcdkit.state.watch.event import LARGE_PREVIOUS_BYTES, PREV_KV, ChangeSource, Unit, WatchEvent, load_previous
 from etcdkit.state.watch.history_reader import HistoryReader
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
-from etcdkit.state.watch.watcher import ATTACHED, GONE, UNSYNCED, Stream, Watcher
+from etcdkit.state.watch.watcher import ATTACHED, GONE, NO_REVISION, UNSYNCED, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
 
 # Upstream's number for one round.
@@ -133,9 +134,8 @@ class UnsyncedWatchers:
 
     def unblock(self, stream: Stream) -> None:
         stream.is_blocked = False
-        ticks = self._ticks - stream.blocked_at_tick
-        stream.blocked_ticks += ticks
-        stream.reads_slowly = ticks >= MOMENT_TICKS
+        stream.read_ticks = self._ticks - stream.blocked_at_tick
+        stream.blocked_ticks += stream.read_ticks
         self._enqueue(stream)
         self._requeue_waiting(stream)
 
@@ -161,6 +161,7 @@ class UnsyncedWatchers:
         self._slow_count = 0
         for stream in streams:
             stream.waiting = []
+            stream.lost_below = NO_REVISION
             stream.is_slow = stream.is_queued = False
             if stream.is_blocked:
                 self.block(stream)
@@ -235,8 +236,11 @@ class UnsyncedWatchers:
                 yield
             for watcher in members:
                 group = (watcher.key, watcher.range_end, watcher.bits)
+                # A delivery has handed the revision over, so the first pass needs no grant.
+                is_recent = watcher.left_at == revision and watcher.large_revision == revision
+                watcher.left_at = NO_REVISION
                 if watcher.state == UNSYNCED and not watcher.stream.is_blocked and group not in large.postponed:
-                    if self._send_to(watcher, large.units(group), revision) is None:
+                    if self._send_to(watcher, large.units(group), revision, is_recent) is None:
                         watcher.cursor = revision + 1
         self._watchers.extend(members)
 
@@ -252,6 +256,9 @@ class UnsyncedWatchers:
             if stream.is_closed or not stream.is_slow or stream.is_blocked:
                 continue
             if stream.cursor > self._delivery.revision:
+                self._make_level(stream)
+            elif stream.cursor < stream.lost_below and not self._backlog.holds(stream.cursor):
+                self._cancel_attached(stream)
                 self._make_level(stream)
             elif stream.outbox_bytes >= OUTBOX_BYTES_HIGH or (batch and stream.cursor != cursor):
                 self._enqueue(stream)
@@ -331,7 +338,7 @@ class UnsyncedWatchers:
                 continue
             if not members:
                 first = watcher.cursor
-                is_large = self._source.is_large_revision(first)
+                is_large = first == watcher.large_revision or self._source.is_large_revision(first)
                 changes, last = ([], first) if is_large else self._history.read(first, self._delivery.revision)
             if first <= watcher.cursor <= last:
                 members.append(watcher)
@@ -353,7 +360,7 @@ class UnsyncedWatchers:
             stream.waiting.append(watcher)
         elif watcher.cursor > self._delivery.revision:
             self._finish(watcher)
-        elif watcher.cursor < self._source.oldest_watchable:
+        elif watcher.cursor < max(self._source.oldest_watchable, stream.lost_below):
             stream.unsynced_count -= 1
             self._cancel_compacted(watcher)
         elif stream.is_paused:
@@ -369,7 +376,7 @@ class UnsyncedWatchers:
         made: dict[tuple[bytes, bytes | None, int, int], tuple[list[Unit], int]] = {}
         put_bytes = 0
         for watcher in members:
-            if put_bytes > STEP_BYTES_MAX:
+            if put_bytes > STEP_BYTES_MAX or watcher.cursor == watcher.large_revision:
                 self._watchers.append(watcher)
                 continue
             what = (watcher.key, watcher.range_end, watcher.bits, watcher.cursor)
@@ -380,7 +387,11 @@ class UnsyncedWatchers:
                     self._watchers.append(watcher)
                     continue
                 made[what] = self._encode(events, watcher.bits, last)
+                if made[what][1] < watcher.cursor:
+                    put_bytes += LARGE_PREVIOUS_BYTES
             units, reached = made[what]
+            if reached < watcher.cursor:
+                watcher.large_revision = watcher.cursor
             before = watcher.stream.outbox_bytes
             rest = self._send_to(watcher, units, reached)
             put_bytes += watcher.stream.outbox_bytes - before + (0 if rest is None else rest.size)
@@ -390,11 +401,11 @@ class UnsyncedWatchers:
             else:
                 self._watchers.append(watcher)
 
-    def _send_to(self, watcher: Watcher, units: list[Unit], last: int) -> Unit | None:
+    def _send_to(self, watcher: Watcher, units: list[Unit], last: int, is_recent: bool = False) -> Unit | None:
         """As `Delivery.send_to`, if there is memory."""
         if units:
             size_bytes = max(units[0].size, min(sum([unit.size for unit in units]), OUTBOX_BYTES_HIGH))
-            if not self._maybe_admit(watcher.stream, size_bytes, False):
+            if not self._maybe_admit(watcher.stream, size_bytes, is_recent):
                 return units[0]
         return self._delivery.send_to(watcher, units, last)
 
@@ -430,4 +441,4 @@ class UnsyncedWatchers:
 
 def _portion_bytes(stream: Stream) -> int:
     """Return what a stream gets in one step. A slow client holds it for long; a fast one must outrun the writes."""
-    return OUTBOX_BYTES_HIGH if stream.reads_slowly else OUTBOX_BYTES_MAX
+    return OUTBOX_BYTES_HIGH if stream.read_ticks >= MOMENT_TICKS else OUTBOX_BYTES_MAX

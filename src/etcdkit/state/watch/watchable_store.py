@@ -183,6 +183,9 @@ class WatchableStore:
         """There is memory now for a stream that was refused."""
         self._catch_up.resume(self._streams[stream_id])
 
+    def has_slow_client(self, stream_id: int) -> bool:
+        return self._streams[stream_id].has_slow_client
+
     def is_synced(self, stream_id: int) -> bool:
         """Whether all watchers of the stream are synced: it needs only new events."""
         stream = self._streams[stream_id]

@@ -24,6 +24,10 @@ UNSYNCED: Final = 1
 ATTACHED: Final = 2
 GONE: Final = 3
 
+NO_REVISION: Final = -1
+# A client that takes about three seconds for one outbox is slow. A busy one can take more than one.
+SLOW_CLIENT_TICKS: Final = 30
+
 
 class Watcher:
     """One watch of one stream."""
@@ -36,6 +40,8 @@ class Watcher:
         "range_end",
         "bits",
         "cursor",
+        "left_at",
+        "large_revision",
         "state",
         "bucket",
         "had_events",
@@ -53,6 +59,8 @@ class Watcher:
         self.bits = bits
         self.wants_progress = wants_progress
         self.cursor = 0  # Meaningful while FUTURE or UNSYNCED: all events before it were delivered or not wanted.
+        self.left_at = NO_REVISION  # the revision at which a delivery has detached it
+        self.large_revision = NO_REVISION  # one that is large for this watcher, because of its previous values
         self.state = GONE
         self.bucket: Bucket | None = None  # Invariant: not None if and only if state is ATTACHED.
         self.had_events = False  # since the stream's last progress tick, while it was not attached
@@ -71,7 +79,8 @@ class Stream:
         "is_blocked",
         "blocked_at_tick",
         "blocked_ticks",
-        "reads_slowly",
+        "read_ticks",
+        "lost_below",
         "is_slow",
         "is_queued",
         "cursor",
@@ -94,7 +103,8 @@ class Stream:
         self.is_blocked = False  # the transport is full: make no more events for it
         self.blocked_at_tick = 0
         self.blocked_ticks = 0  # in all, since it was last up to date
-        self.reads_slowly = False  # the last time, it was blocked for more than a moment
+        self.read_ticks = 0  # how long it was blocked the last time
+        self.lost_below = NO_REVISION  # it has lost its hold on the compacted revisions below this one
         self.is_slow = False  # Invariant: is_blocked implies is_slow.
         self.is_queued = False  # in the queue of slow streams
         self.cursor = 0  # Meaningful while the stream is slow.
@@ -105,6 +115,10 @@ class Stream:
         self.progress_watchers: dict[int, Watcher] = {}
         self.progress_at: float | None = None  # when the next progress notification is due; None: not yet set
         self.is_closed = False
+
+    @property
+    def has_slow_client(self) -> bool:
+        return self.read_ticks >= SLOW_CLIENT_TICKS
 
     @property
     def is_synced(self) -> bool:

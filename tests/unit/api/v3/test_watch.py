@@ -13,11 +13,13 @@ import pytest
 
 from etcdkit.api.v3.watch import MALFORMED_TEXT, WatchApi
 from etcdkit.api.v3.watch_call import WatchCall
+from etcdkit.api.v3.watch_lane import PARTS_MAX
 from etcdkit.base.errors import EtcdError, NoLeader
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.watch.unsynced import MOMENT_TICKS
 from etcdkit.state.watch.watchable_store import WatchableStore
+from etcdkit.state.watch.watcher import SLOW_CLIENT_TICKS
 from etcdkit.storage.backend import Backend
 from etcdkit.transport.flow.budget import MINIMUM_BYTES, Budget
 from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod
@@ -260,9 +262,65 @@ def test_the_backlog_of_a_slow_reader_is_charged_and_makes_no_stream_wait(server
     assert not in_use(server.budget)
 
 
+def fill_all(budget):
+    """Without a reserve, the fast lane is closed, too."""
+    budget.reserve.limit_bytes = 0
+    return fill(budget, "streams")
+
+
+def replay(server):
+    handler = server.open(FakeCall(room=2))
+    handler.on_message(create(key=b"a", start_revision=1))
+    assert hear(handler.call)[0].created
+    server.turns.run()
+    return handler
+
+
+def test_replays_that_read_at_once_pass_slow_ones(server):
+    for _ in range(3):
+        server.put(b"a", bytes(MIB))
+    release = fill(server.budget, "streams")
+    slow = [replay(server) for _ in range(20)]
+    for _ in slow:
+        server.turns.wait()
+
+    healthy = [replay(server) for _ in range(2 * PARTS_MAX)]
+    for revision in (2, 3, 4):
+        for handler in healthy:
+            assert [response.header.revision for response in hear(handler.call)] == [revision]
+            handler.on_drain()
+            server.turns.run()
+    assert sum(handler.is_full for handler in slow) == 1
+
+    release()
+    server.turns.run()
+    assert all(handler.is_full for handler in slow) and not in_use(server.budget)
+
+
+def test_slow_replays_get_few_parts_in_the_fast_lane_and_only_once(server):
+    for _ in range(2):
+        server.put(b"a", bytes(MIB))
+    fill(server.budget, "streams")
+    slow = []
+    for _ in range(PARTS_MAX):
+        slow.append(replay(server))
+        server.turns.wait()
+    assert [handler.is_full for handler in slow] == [True] * (PARTS_MAX - 1) + [False]
+
+    slow[0].on_close(8)
+    server.turns.run()
+    assert slow[-1].is_full
+
+    for _ in range(SLOW_CLIENT_TICKS):
+        server.tick(0.0)
+    slow[-1].on_drain()
+    server.turns.run()
+    assert slow[-1].is_paused
+
+
 def test_with_a_full_budget_only_streams_that_are_behind_wait_and_they_miss_nothing(server: Server) -> None:
     server.put(b"a", b"0".ljust(MINIMUM_BYTES))
-    release = fill(server.budget, "streams")
+    release = fill_all(server.budget)
     synced, behind = FakeCall(), [FakeCall() for _ in range(10)]
     for call in [synced, *behind]:
         server.open(call).on_message(create(key=b"a", start_revision=0 if call is synced else 1))
@@ -284,7 +342,7 @@ def test_with_a_full_budget_only_streams_that_are_behind_wait_and_they_miss_noth
 def test_with_a_full_budget_a_few_older_events_need_no_grant(server, size, waits):
     server.put(b"other", bytes(MIB))
     server.put(b"a", bytes(size))
-    release, call = fill(server.budget, "streams"), FakeCall()
+    release, call = fill_all(server.budget), FakeCall()
     server.open(call).on_message(create(key=b"a", start_revision=1))
     server.turns.run()
     assert len(call.written) == (1 if waits else 2)
@@ -298,7 +356,7 @@ def test_with_a_full_budget_a_few_older_events_need_no_grant(server, size, waits
 
 @pytest.mark.parametrize(("read_ticks", "waits"), [(MOMENT_TICKS - 1, False), (MOMENT_TICKS, True)])
 def test_with_a_full_budget_a_stream_that_drains_at_once_needs_no_grant(server, read_ticks, waits):
-    release, call = fill(server.budget, "streams"), FakeCall(room=1)
+    release, call = fill_all(server.budget), FakeCall(room=1)
     handler = server.open(call)
     handler.on_message(create(key=b"a"))
     server.put(b"a", bytes(MIB))
@@ -315,7 +373,7 @@ def test_with_a_full_budget_a_stream_that_drains_at_once_needs_no_grant(server, 
 
 def test_a_watch_that_waits_for_memory_does_not_delay_new_events_of_its_stream(server):
     server.put(b"old", bytes(MIB))
-    release, call = fill(server.budget, "streams"), FakeCall()
+    release, call = fill_all(server.budget), FakeCall()
     handler = server.open(call)
     handler.on_message(create(key=b"new"))
     handler.on_message(create(key=b"old", start_revision=1))
@@ -331,7 +389,7 @@ def test_a_watch_that_waits_for_memory_does_not_delay_new_events_of_its_stream(s
 
 def test_a_call_that_was_reset_while_it_waited_gets_no_events(server):
     server.put(b"a", bytes(MINIMUM_BYTES))
-    release, call = fill(server.budget, "streams"), FakeCall()
+    release, call = fill_all(server.budget), FakeCall()
     server.open(call).on_message(create(key=b"a", start_revision=1))
     server.turns.run()
     assert hear(call)[0].created
@@ -345,7 +403,7 @@ def test_a_call_that_was_reset_while_it_waited_gets_no_events(server):
 
 def test_a_paused_call_can_cancel_a_watch_and_leaves_nothing_when_it_ends(server: Server) -> None:
     server.put(b"a", bytes(MINIMUM_BYTES))
-    fill(server.budget, "streams")
+    fill_all(server.budget)
     call = FakeCall()
     handler = server.open(call)
     handler.on_message(create(key=b"a", start_revision=1))

@@ -3,8 +3,10 @@
 import pytest
 
 from etcdkit.state.mvcc.keyspace import NO_HOLD
-from etcdkit.state.watch.history_hold import BLOCKED_SECONDS_MAX, WAIT_SECONDS_MAX
+from etcdkit.state.watch.backlog import BACKLOG_BYTES_MAX
+from etcdkit.state.watch.history_hold import BLOCKED_SECONDS_MAX, TOTAL_SECONDS_MAX, WAIT_SECONDS_MAX
 from etcdkit.state.watch.unsynced import always_has_room
+from etcdkit.state.watch.watcher import SLOW_CLIENT_TICKS
 from tests.unit.state.watch.fakes import Harness
 
 LARGE = bytes(3 << 20)  # an outbox takes one such event, not two
@@ -90,8 +92,8 @@ def test_nothing_waits_for_watchers_that_have_all_events_or_have_gone():
     assert harness.store.watch_hold == 4
 
 
-@pytest.mark.parametrize(("seconds", "expected"), [(WAIT_SECONDS_MAX - 1, (1, 0)), (WAIT_SECONDS_MAX + 1, (0, 3))])
-def test_a_wait_for_memory_holds_the_history_up_to_the_longer_limit(seconds, expected):
+@pytest.mark.parametrize(("seconds", "expected"), [(TOTAL_SECONDS_MAX - 1, (1, 0)), (TOTAL_SECONDS_MAX + 1, (0, 3))])
+def test_a_wait_for_memory_holds_the_history_up_to_the_total_limit(seconds, expected):
     harness, stream = leave_one_behind()
     harness.watches.block(stream)
     harness.watches.limit_memory(lambda *asked: False)
@@ -104,3 +106,29 @@ def test_a_wait_for_memory_holds_the_history_up_to_the_longer_limit(seconds, exp
     assert outcome(harness, stream) == [expected]
     harness.pass_time(0)
     assert harness.store.watch_hold == 3
+
+
+@pytest.mark.parametrize("start_revision", [0, 2])
+def test_a_slow_client_loses_its_hold_while_another_waits_for_memory(start_revision):
+    harness = Harness()
+    healthy, slow = harness.open(), harness.open()
+    harness.watches.limit_memory(lambda *asked: False)
+    harness.store.put(b"a")
+    harness.create(healthy, start_revision=2)
+    harness.create(slow, start_revision=start_revision)
+    harness.watches.block(slow)
+    for _ in range(SLOW_CLIENT_TICKS):
+        harness.watches.tick(0.0)
+    for value in (bytes(BACKLOG_BYTES_MAX), b""):
+        harness.store.put(b"x", value)
+    harness.compact(4)
+    assert outcome(harness, slow) == outcome(harness, healthy) == [(0, 0)]
+
+    harness.pass_time(WAIT_SECONDS_MAX)
+    harness.watches.limit_memory(always_has_room)
+    for stream in (slow, healthy):
+        harness.watches.resume(stream)
+
+    assert (outcome(harness, slow), outcome(harness, healthy)) == ([(0, 4)], [(1, 0)])
+    harness.pass_time(0)
+    assert harness.store.watch_hold == 4

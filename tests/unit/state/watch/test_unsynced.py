@@ -176,3 +176,34 @@ def test_the_step_of_a_slow_stream_depends_on_its_client_and_not_on_idle_watches
     harness.watches.sync_step()
 
     assert harness.watches.events_sent == events
+
+
+@pytest.mark.parametrize("is_live", [True, False])
+@pytest.mark.parametrize("fragment", [True, False])
+def test_large_previous_values_of_one_revision_are_loaded_in_slices_and_held_once(is_live, fragment):
+    harness = Harness()
+    store, watches, stream = harness.store, harness.watches, harness.open()
+    store.write(dict.fromkeys(KEYS, VALUE))
+    store.is_cold = True  # counts the loads
+    if is_live:
+        harness.create(stream, b"k", b"l", prev_kv=True, fragment=fragment)
+        watches.limit_memory(lambda stream_id, size_bytes, is_recent: is_recent or size_bytes < 1000)
+    store.put(b"k-before")
+    store.write({}, KEYS)
+    store.put(b"k-after")
+    if not is_live:
+        harness.create(stream, b"k", b"l", prev_kv=True, fragment=fragment, start_revision=3)
+
+    tracemalloc.start()
+    try:
+        for step in [harness.notify] + [watches.sync_step] * 2 * len(KEYS):
+            store.disk_reads = 0
+            step()
+            assert store.disk_reads < 10
+        assert 1 < tracemalloc.get_traced_memory()[1] / (len(KEYS) * len(VALUE)) < 1.4
+    finally:
+        tracemalloc.stop()
+
+    harness.settle()
+    heard = [(event.kv.key, event.prev_kv.value == VALUE) for told in harness.hear(stream) for event in told.events]
+    assert heard == [(b"k-before", False), *[(key, True) for key in KEYS], (b"k-after", False)]
