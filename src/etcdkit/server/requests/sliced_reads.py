@@ -155,7 +155,8 @@ class SlicedReads:
         if isinstance(result, Answer):
             read.built_bytes = result.size
         if not isinstance(result, EtcdError) and not self._maybe_grow(read):
-            read.size = read.built_bytes if result is not None else _guess_need(read)
+            # Only the first wait is for the exact size: a range that keeps growing would miss each such grant.
+            read.size = read.built_bytes if result is not None and not read.size else _guess_need(read)
             read.drop_work()
             self._enqueue(read)
         elif result is not None:
@@ -201,6 +202,6 @@ class SlicedReads:
 
 
 def _guess_need(read: LargeRead) -> int:
-    """Return what an unfinished read waits for. A long one must not take the headroom again and again."""
+    """Return what a read of unknown size waits for. A long one must not take the headroom again and again."""
     least_bytes = read.accounts.lists.pool.limit_bytes // 4 if read.is_long else 0
     return max(2 * read.built_bytes, min(least_bytes, read.cost))

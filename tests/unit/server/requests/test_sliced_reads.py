@@ -232,3 +232,21 @@ def test_reads_that_are_far_larger_than_expected_end_one_after_the_other() -> No
     assert 200 * MIB <= peak <= 200 * MIB + turns.budget.lists.limit_bytes
     assert sorted(turns.call_ids()) == list(range(1, 7)) and len(turns.slices) < 1.5 * 6 * 200
     assert not in_use(turns.budget)
+
+
+def test_a_range_that_grows_while_its_read_waits_does_not_miss_every_grant():
+    turns, sizes = Turns(), []
+
+    def steps():
+        sizes.append(3 * MIB + len(sizes))
+        yield
+        return Answer(1, bytes(sizes[-1]))
+
+    turns.reads.start(LargeRead(1, turns.budget.common, steps, size=0, cost=1))
+    for _ in range(3):
+        release = fill(turns.budget, "lists")
+        turns.turn_until_quiet()
+        release()
+        turns.turn()  # the read gets its grant, and then others take the rest again
+
+    assert turns.call_ids() == [1]
