@@ -10,7 +10,8 @@ A claim is granted if one of these holds:
   1. It fits into the open room. So none waits for a slow client while the member has memory to spare.
   2. It is small: the account stays within a minimum, or the claim leaves twice its size of the headroom free.
   3. Its client has been prompt, and no other client uses this rule. Size cannot tell it from slow ones of its kind.
-  4. It may have any size: at most half of the pool is in use, or others have overtaken it for long.
+  4. It may have any size: at most half of the pool is in use, or others have overtaken it for long. One
+     connection that floods the pool does not count, if the member can afford that.
 
 What does not fit of one message is the pool's excess. It takes no headroom, so a huge response stops no small one.
 
@@ -103,6 +104,7 @@ class Pool:
         self._excess_holder = self._shared
         self._held_before_bytes = 0  # by that account: what it holds above this is the rest of its message
         self._prompt_holder: Account | None = None  # uses rule 3, until it holds nothing
+        self._flooder: Account | None = None  # the last that waited for more while it held half of the pool
         reserve.pools.append(self)
 
     @property
@@ -143,7 +145,17 @@ class Pool:
             return True
         if self._borrows and self._reserve.is_exhausted:
             return 3 * size <= self._reserve.free_bytes and self._is_small(account, size)
-        return not self.is_tight or size <= self.open_bytes or self._is_small(account, size)
+        if not self.is_tight or size <= self.open_bytes:
+            return True
+        return self._is_small(account, size) or self._passes_flooder(account, size)
+
+    def _passes_flooder(self, account: Account, size: int) -> bool:
+        """A flood takes back each byte that it releases, so room for a larger claim would never add up."""
+        flooder = self._flooder
+        if flooder is None or account.used_bytes or (self.excess_bytes and account is not self._excess_holder):
+            return False
+        is_affordable = size + self.excess_bytes <= self._reserve.free_bytes - self._reserve.index_bytes
+        return is_affordable and 2 * (self.used_bytes - flooder.used_bytes) <= self.limit_bytes
 
     def _is_small(self, account: Account, size: int) -> bool:
         """What the connection may hold of the headroom counts twice, so it leaves as much to others."""
@@ -263,6 +275,8 @@ class Pool:
         self.waiting_count += 1
         self.waiting_bytes += claim.size
         self.waited_total += 1
+        if self._borrows and 2 * claim.account.used_bytes > self.limit_bytes:
+            self._flooder = claim.account
 
     def withdraw(self, claim: Claim) -> None:
         self._dequeue(claim)

@@ -58,6 +58,23 @@ def test_a_flood_leaves_room_for_smaller_claims_however_many_pass(hand, size, co
     assert hand.budget.lists.used_bytes <= 158 * MIB + size
 
 
+def test_large_claims_pass_the_flood_of_one_connection_one_at_a_time_if_they_fit(hand):
+    flood(hand, "lists", 5 * MIB, connections=1)
+    account = lists(hand)
+    assert not account.allows(200 * MIB)
+
+    account.try_claim(30 * MIB).release()
+    assert account.allows(31 * MIB), "a read that grows"
+    first = account.take(31 * MIB)
+    second = lists(hand).claim(30 * MIB, list)
+    assert not second.is_granted and not account.allows(30 * MIB)
+
+    first.release()
+    hand.serve()
+
+    assert second.is_granted
+
+
 def test_floods_of_all_kinds_share_the_reserve_and_return_it(hand):
     release = fill(hand.budget, "lists")
     for kind in ("uploads", "responses", "streams"):
