@@ -16,7 +16,7 @@ from importlinter.domain.fields import StringField
 class AcyclicModules(Contract):
     package = StringField()
 
-    def check(self, graph: ImportGraph, verbose: bool) -> ContractCheck:
+    def check(self, graph: ImportGraph, verbose: bool, **kwargs: object) -> ContractCheck:
         package = str(self.package)
         modules = sorted({package, *graph.find_descendants(package)})
         importers = {module: sorted(graph.find_modules_that_directly_import(module)) for module in modules}
