@@ -25,6 +25,17 @@ from cryptography.x509.oid import NameOID
 
 HERE: Final = ("localhost", "127.0.0.1")
 _DAY: Final = datetime.timedelta(days=1)
+_CA_USAGE: Final = x509.KeyUsage(
+    digital_signature=False,
+    content_commitment=False,
+    key_encipherment=False,
+    data_encipherment=False,
+    key_agreement=False,
+    key_cert_sign=True,
+    crl_sign=True,
+    encipher_only=False,
+    decipher_only=False,
+)
 _serials = itertools.count(1000)
 
 
@@ -46,13 +57,16 @@ class Pair:
 
 class Authority:
     def __init__(
-        self, folder: Path, name: str, *, parent: Authority | None = None, days: float = 30, key_id: bytes = b""
+        self, folder: Path, name: str, *, parent: Authority | None = None, days: float = 30, is_bare: bool = False
     ) -> None:
-        """With `parent` it is an intermediate CA, which the certificates that it issues have in their files."""
+        """With `parent` it is an intermediate CA, which the certificates that it issues have in their files.
+
+        `is_bare` leaves out the key ids and usages. Go does not need them, but Python's default context does from 3.13.
+        """
         self._folder = folder
         self.serial = next(_serials)
         self._name = _name(name)
-        self._key_id = key_id
+        self._is_bare = is_bare
         self._key = ec.generate_private_key(ec.SECP256R1())
         now = datetime.datetime.now(datetime.UTC)
         builder = (
@@ -65,8 +79,8 @@ class Authority:
             .not_valid_after(now + days * _DAY)
             .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         )
-        if key_id:
-            builder = builder.add_extension(x509.SubjectKeyIdentifier(key_id), critical=False)
+        if not is_bare:
+            builder = _add_key_ids(builder, self._key, (parent or self)._key).add_extension(_CA_USAGE, critical=True)
         certificate = builder.sign((parent or self)._key, hashes.SHA256())
         self.cert = folder / f"{name}.crt"
         self.cert.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
@@ -84,9 +98,10 @@ class Authority:
         key = ec.generate_private_key(ec.SECP256R1())
         now = datetime.datetime.now(datetime.UTC)
         serial = next(_serials)
+        subject = _name(name if common_name is None else common_name)
         builder = (
             x509.CertificateBuilder()
-            .subject_name(_name(name if common_name is None else common_name))
+            .subject_name(subject)
             .issuer_name(self._name)
             .public_key(key.public_key())
             .serial_number(serial)
@@ -95,9 +110,9 @@ class Authority:
         )
         if hosts:
             names = x509.SubjectAlternativeName([_general_name(host) for host in hosts])
-            builder = builder.add_extension(names, critical=False)
-        if self._key_id:
-            builder = builder.add_extension(x509.AuthorityKeyIdentifier(self._key_id, None, None), critical=False)
+            builder = builder.add_extension(names, critical=not subject)
+        if not self._is_bare:
+            builder = _add_key_ids(builder, key, self._key)
         certificate = builder.sign(self._key, hashes.SHA256())
         pair = Pair(self._folder / f"{name}.crt", self._folder / f"{name}.key", serial)
         pair.cert.write_bytes(certificate.public_bytes(serialization.Encoding.PEM) + self._chain)
@@ -146,6 +161,7 @@ class Tls:
     def context(self) -> ssl.SSLContext:
         """Return a new context for a client: one that gRPC has used offers HTTP/2."""
         context = ssl.create_default_context(cafile=self.authority.cert if self.authority else None)
+        context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13
         if self.authority is None:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE
@@ -161,6 +177,12 @@ def make_tls(folder: Path) -> Tls:
     pair = authority.issue("member")
     peers = ("--peer-client-cert-auth", f"--peer-trusted-ca-file={authority.cert}")
     return Tls((*pair.flags(), *pair.flags("peer-"), *peers), authority, pair)
+
+
+def _add_key_ids(builder, key, issuer_key):
+    own = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
+    issuers = x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key())
+    return builder.add_extension(own, critical=False).add_extension(issuers, critical=False)
 
 
 def _name(common_name: str) -> x509.Name:

@@ -38,11 +38,20 @@ def _make() -> tuple[bytes, bytes, bytes]:
         x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, text)]) for text in ("etcd for tests", "etcd")
     )
     here = [x509.DNSName("localhost"), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]
+    signs_certificates = x509.KeyUsage(
+        digital_signature=False,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=True,
+        crl_sign=False,
+        encipher_only=False,
+        decipher_only=False,
+    )
     made = []
-    for subject, public, extension in (
-        (ca_name, ca_key.public_key(), x509.BasicConstraints(ca=True, path_length=None)),
-        (name, key.public_key(), x509.SubjectAlternativeName(here)),
-    ):
+    # From Python 3.13, `ssl.create_default_context` requires the key ids, and both extensions of the authority.
+    for subject, public in ((ca_name, ca_key.public_key()), (name, key.public_key())):
         builder = (
             x509.CertificateBuilder()
             .subject_name(subject)
@@ -51,8 +60,14 @@ def _make() -> tuple[bytes, bytes, bytes]:
             .serial_number(x509.random_serial_number())
             .not_valid_before(now - _DAY)
             .not_valid_after(now + 30 * _DAY)
-            .add_extension(extension, critical=False)
+            .add_extension(x509.SubjectKeyIdentifier.from_public_key(public), critical=False)
+            .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(ca_key.public_key()), critical=False)
         )
+        if subject is ca_name:
+            builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+            builder = builder.add_extension(signs_certificates, critical=True)
+        else:
+            builder = builder.add_extension(x509.SubjectAlternativeName(here), critical=False)
         made.append(builder.sign(ca_key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
     formats = serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
     return made[0], made[1], key.private_bytes(serialization.Encoding.PEM, *formats)

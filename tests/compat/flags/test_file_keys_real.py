@@ -63,7 +63,6 @@ def test_the_table_has_the_keys_of_gos_source():
 
 def is_served(url, authority, pair):
     context = ssl.create_default_context(cafile=authority.cert)
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.load_cert_chain(pair.cert, pair.key)
     try:
         urllib.request.urlopen(f"{url}/health", context=context, timeout=PATIENCE_SECONDS).close()

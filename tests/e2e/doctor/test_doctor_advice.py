@@ -114,7 +114,6 @@ def test_the_v2_api_and_the_peer_port(tmp_path):
         client.put("key", "value")
         request = urllib.request.Request(f"https://{member.endpoint}/v2/keys/a", b"value=1", method="PUT")
         context = ssl.create_default_context(cafile=server.target.ca)
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         urllib.request.urlopen(request, timeout=PATIENCE_SECONDS, context=context).close()
 
         flags = flags_in(find(client, "authentication", "v2 API"), CA=authority.cert)

@@ -11,6 +11,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.errors import StartError
+from tests.certificate_table import openssl
 
 LOG = logging.getLogger("test")
 HOSTS = ["127.0.0.1", "localhost"]
@@ -28,6 +29,14 @@ def test_what_is_made(tmp_path: Path, is_for_peers: bool) -> None:
     assert [str(name.value) for name in names] == HOSTS
     usages = list(made.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value)
     assert (ExtendedKeyUsageOID.CLIENT_AUTH in usages) is is_for_peers
+
+
+@pytest.mark.needs("openssl")
+def test_a_strict_client_can_trust_those_of_several_members(tmp_path):
+    certs = [ensure_self_signed(tmp_path / name, HOSTS, years=1, is_for_peers=False, log=LOG)[0] for name in "ab"]
+    (tmp_path / "both.pem").write_text("".join(Path(cert).read_text() for cert in certs))
+
+    openssl(tmp_path, "verify -x509_strict -purpose sslserver -CAfile both.pem a/cert.pem b/cert.pem")
 
 
 def test_they_are_made_once(tmp_path: Path) -> None:

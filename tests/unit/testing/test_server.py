@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import ssl
 import subprocess
-from pathlib import Path
+import urllib.request
 
 import pytest
 
 from etcdkit import Client
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdServer
+from tests.patience import PATIENCE_SECONDS
 
 
 def test_a_killed_server_comes_back_with_its_data(etcd_server: EtcdServer, etcd: Client) -> None:
@@ -39,7 +41,11 @@ def test_tls_and_a_password_protect_a_server() -> None:
         with Client(server.endpoint, timeout=1) as stranger, pytest.raises(EtcdError):
             stranger.get("a")
         assert "--max-txn-ops=1" in server.member.log
-        assert Path(server.ca).exists()
+        context = ssl.create_default_context(cafile=server.ca)
+        context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13
+        url = f"https://{server.member.endpoint}/version"
+        with urllib.request.urlopen(url, context=context, timeout=PATIENCE_SECONDS) as response:
+            assert b"etcdserver" in response.read()
 
 
 def test_a_server_takes_little_space() -> None:

@@ -166,9 +166,10 @@ def test_what_we_made_ourselves_is_not_verified(settings: TlsSettings) -> None:
 )
 def test_an_expired_ca_counts_only_if_it_is_needed(tmp_path: Path, signer: str, bundle: list[str], days: float) -> None:
     (tmp_path / "before").mkdir()
-    made = {name: Authority(tmp_path, name, days=end) for name, end in (("old", -0.5), ("new", 20), ("later", 90))}
-    made["renewed"] = Authority(tmp_path / "before", "new", days=-0.5)
-    made["below-old"] = Authority(tmp_path, "below-old", parent=made["old"])
+    ends = {"old": -0.5, "new": 20, "later": 90}
+    made = {name: Authority(tmp_path, name, days=end, is_bare=True) for name, end in ends.items()}
+    made["renewed"] = Authority(tmp_path / "before", "new", days=-0.5, is_bare=True)
+    made["below-old"] = Authority(tmp_path, "below-old", parent=made["old"], is_bare=True)
     pair, path = made[signer].issue("server"), tmp_path / "bundle.pem"
     path.write_bytes(b"".join(made[name].cert.read_bytes() for name in bundle))
     settings = TlsSettings(cert_file=str(pair.cert), key_file=str(pair.key), trusted_ca_file=str(path))
@@ -183,7 +184,7 @@ def test_two_cas_of_one_name_are_told_apart_by_their_keys(tmp_path: Path, signer
     made = {}
     for name, end in (("old", -0.5), ("new", 20)):
         (tmp_path / name).mkdir()
-        made[name] = Authority(tmp_path / name, "ca", days=end, key_id=name.encode())
+        made[name] = Authority(tmp_path / name, "ca", days=end)
     pair, path = made[signer].issue("server"), tmp_path / "bundle.pem"
     path.write_bytes(b"".join(each.cert.read_bytes() for each in made.values()))
     settings = TlsSettings(cert_file=str(pair.cert), key_file=str(pair.key), trusted_ca_file=str(path))
