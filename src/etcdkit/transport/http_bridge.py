@@ -94,6 +94,10 @@ class HttpBridge:
                     abort=exchange.abort,
                 )
             await run_charged(self._app, scope, exchange.receive, exchange.send)
+        except asyncio.CancelledError:
+            # Nobody awaits this task, so it would keep the error and its frames. That is a reference cycle: in newer
+            # Pythons, the frame of `asyncio.wait` refers to the task.
+            pass
         except Exception as error:
             exchange.fail()
             self._loop.call_exception_handler({"message": "an HTTP application failed", "exception": error})
