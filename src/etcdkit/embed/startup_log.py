@@ -9,8 +9,10 @@ import logging
 import os
 import sys
 
+import google_crc32c
+
 from etcdkit.base import system
-from etcdkit.base.log import Duration, log_info
+from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.base.passwords import hide_url_password
 from etcdkit.base.version import GIT_SHA, RELEASE
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
@@ -39,6 +41,12 @@ def log_starting(log: logging.Logger, config: Config, *, member_initialized: boo
         **_own_settings(config),
         **_cluster_settings(config),
     )
+    if google_crc32c.implementation == "python":
+        log_warn(
+            log,
+            "CRC-32C runs in pure Python; writes, snapshots and starts are much slower",
+            advice="use a Python for which google-crc32c has a compiled wheel, or build that package with libcrc32c",
+        )
 
 
 def _own_settings(config: Config) -> dict[str, object]:

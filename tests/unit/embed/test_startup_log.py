@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from etcdkit.base.version import RELEASE
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_starting
@@ -17,6 +19,16 @@ def test_settings_are_logged_under_etcds_names() -> None:
     assert (entry["etcd-version"], entry["etcdkit-release"]) == ("3.5.33", RELEASE)
     assert (entry["election-timeout"], entry["auto-compaction-retention"]) == ("1s", "1h30m0s")
     assert (entry["member-dir"], entry["quota-size-bytes"]) == ("default.etcd/member", 2147483648)
+
+
+@pytest.mark.parametrize(("implementation", "levels"), [("c", []), ("python", ["warn"])])
+def test_only_the_slow_checksum_gets_a_warning(monkeypatch, implementation, levels):
+    monkeypatch.setattr("google_crc32c.implementation", implementation)
+    lines = Lines()
+
+    log_starting(logger_with(lines), Config(), member_initialized=False)
+
+    assert [line["level"] for line in lines.lines if "CRC-32C" in line["msg"]] == levels
 
 
 def test_urls_of_discovery_are_logged_without_passwords() -> None:
