@@ -7,6 +7,8 @@
 # ETCDKIT_PURE=1 compiles no modules with mypyc, which helps to edit or debug them. It is remembered until ETCDKIT_PURE=0
 # compiles them again. ETCDPY_PURE is another name for it.
 #
+# PYTHON names the interpreter of a new .venv. CPPFLAGS and LDFLAGS tell the compiler where else libnghttp2 is.
+#
 # Missing Debian packages are installed if the script runs as root on Debian; otherwise one line names them.
 set -eu
 cd "$(dirname "$0")/.."
@@ -15,10 +17,12 @@ python=${PYTHON:-python3}
 
 missing=
 need() { missing="$missing $1"; }
+# As in a Makefile, the flags may contain quotes.
+has_header() { echo "#include <$1>" | eval "cc ${CPPFLAGS:-} -E -" >/dev/null 2>&1; }
 # Without the compiler or Python, their headers and modules cannot be checked, so all are named.
 if command -v cc >/dev/null; then
-  echo '#include <stdio.h>' | cc -E - >/dev/null 2>&1 || need libc6-dev
-  echo '#include <nghttp2/nghttp2.h>' | cc -E - >/dev/null 2>&1 || need libnghttp2-dev
+  has_header stdio.h || need libc6-dev
+  has_header nghttp2/nghttp2.h || need libnghttp2-dev
 else
   need "gcc libc6-dev libnghttp2-dev"
 fi
@@ -110,6 +114,13 @@ if ! is_done compilers "$settings"; then
   # shellcheck disable=SC2086
   pip --python $folder/bin/python install --no-compile $compilers
   mark_done compilers "$settings"
+fi
+
+# setup.py compares only the times of files. It would keep what it has built with other flags.
+flags=${CPPFLAGS:-}${LDFLAGS:-}
+if ! is_done flags "$flags"; then
+  rm -rf $folder/temp $folder/out .venv/.etcdkit-extensions
+  mark_done flags "$flags"
 fi
 
 sources="$settings $(hash_of src/etcdkit/transport/http2/*.p[yx][xdi])"

@@ -92,6 +92,26 @@ def test_all_missing_packages_are_named_at_once(tmp_path, has_compiler):
     assert done.stderr.endswith(f"install {packages}\n" if has_compiler else f"install gcc {packages}\n")
 
 
+def test_headers_are_looked_for_with_cppflags(tmp_path):
+    for name in ("bash", "dirname", "id", "cc"):
+        (tmp_path / name).symlink_to(shutil.which(name))
+    (tmp_path / "my headers/nghttp2").mkdir(parents=True)
+    (tmp_path / "my headers/nghttp2/nghttp2.h").touch()
+
+    environment = {"PATH": tmp_path, "CPPFLAGS": f"-nostdinc -I'{tmp_path}/my headers'"}
+    done = subprocess.run([REPOSITORY / "tools/setup.sh"], env=environment, capture_output=True, text=True, check=False)
+
+    assert done.stderr.endswith("install libc6-dev python3 python3-venv python3-dev\n")
+
+
+def test_other_flags_build_again(set_up):
+    set_up("run")
+
+    assert set_up("run", LDFLAGS="-L/a") == ["binding", "uncompiled"]
+    assert set_up("run", LDFLAGS="-L/a") == ["uncompiled"]
+    assert set_up("run", LDFLAGS="-L/a", CPPFLAGS="-I/a") == ["binding", "uncompiled"]
+
+
 def test_only_the_c_files_that_have_changed_are_compiled(tmp_path: Path) -> None:
     pytest.importorskip("setuptools")
     toy = '[Extension("toy", ["a.c", "b.c"], depends=["both.h"])]'
