@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from concurrent.futures import Future
+from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 
@@ -48,11 +48,17 @@ async def resolve(host: str) -> list[str]:
 
 def look_up(job: partial[ResultT]) -> asyncio.Future[ResultT]:
     """Return the future result of a job of `dial.lookup`."""
-    future: Future[ResultT] = Future()
-    future.set_running_or_notify_cancel()  # a caller that gives up cannot cancel it
+    loop = asyncio.get_running_loop()
+    future: asyncio.Future[ResultT] = loop.create_future()
 
+    def settle(outcome: Any) -> None:
+        if not future.cancelled():
+            (future.set_exception if isinstance(outcome, Exception) else future.set_result)(outcome)
+
+    # Not `asyncio.wrap_future`: in newer Pythons it takes gevent's threads for the loop's own, and does not wake it.
     def report(outcome: Any) -> None:
-        (future.set_exception if isinstance(outcome, Exception) else future.set_result)(outcome)
+        with suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(settle, outcome)
 
     start_lookup(job, report, may_block=False)
-    return asyncio.wrap_future(future)
+    return future
