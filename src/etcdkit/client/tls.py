@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import ssl
+import sys
+from functools import cache
 
 from etcdkit.base.pem import read_pem
 from etcdkit.transport.dial.context import load_key_pair, make_context
@@ -30,14 +32,25 @@ def default_context(ca: str = "", *, verify: bool = True) -> ssl.SSLContext:
 def load_certificate(context: ssl.SSLContext, cert: str, key: str, password: str | bytes | None = None) -> None:
     """Load the client's certificate; without `key`, the key is in the same file. Raise OSError.
 
-    Without `password`, OpenSSL asks for that of an encrypted key: on the terminal, or else on standard input.
+    Without `password`, ask for that of an encrypted key: on the terminal, or else on standard input.
     """
     cert_file, key_file = read_pem(cert), read_pem(key or cert)
+    # Earlier versions let OpenSSL ask.
+    must_ask = password is None and sys.version_info >= (3, 15)
     try:
         # Unlike in Go, OpenSSL adds the certificate's CAs from the file `ca`. Programs may rely on that.
-        load_key_pair(context, cert_file, key_file, password)
+        load_key_pair(context, cert_file, key_file, cache(_ask_password) if must_ask else password)
     except OSError as error:
         if b"ENCRYPTED" in key_file.content and getattr(error, "reason", None) != "KEY_VALUES_MISMATCH":
             raise OSError(f"{key or cert} is protected by a password, which is missing or wrong") from None
         error.strerror = f"{error.strerror} ({', '.join(str(path) for path in (cert, key) if path)})"
         raise
+
+
+def _ask_password() -> str:
+    from getpass import getpass
+
+    try:
+        return getpass("Enter PEM pass phrase:")
+    except EOFError:
+        return ""
