@@ -30,10 +30,11 @@ from benchmarks.secured import with_client_certificates
 # clientv3 renews a lease after a third of its TTL.
 RENEWAL_SECONDS: Final = 5.0
 REST_SECONDS: Final = 3 * RENEWAL_SECONDS
-# From one signal to the next, for both contenders; longer only if the member is not healthy by then.
-RESTART_SECONDS: Final = 10.0
+# From one signal to the next, for both contenders; longer only if the member is not healthy by then. Upstream needs
+# about this long on two cores, because it waits 7 s for open streams before it exits.
+RESTART_SECONDS: Final = 14.0
 # With the last RESTART_SECONDS, long enough for a lease to expire.
-TAIL_SECONDS: Final = 10.0
+TAIL_SECONDS: Final = 6.0
 # Go's scheduler and garbage collector stall all clients of a process together. With 2,000 in one, responses lay unread
 # for over 10 s while the members were idle.
 PROCESS_CLIENTS_MAX: Final = 500
