@@ -21,7 +21,8 @@ from benchmarks.storms import LIMIT_MIB
 from tests.memory_limit import memory_limit
 
 BUILD: Final = REPOSITORY / "build/neighbours"
-LINE: Final = "{:<24} {:<18} {:>8} {:>9} {:>9} {:>9} {:>6}  {}"
+COLUMNS: Final = ("row", "worst wait", "peak MiB", "elections", "turn", "no core", "work", "took", "verdict")
+LINE: Final = "{:<24} {:<18} {:>8} {:>9} {:>9} {:>9}  {:<20} {:>6}  {}"
 
 
 def parse(arguments: list[str]) -> argparse.Namespace:
@@ -44,6 +45,7 @@ def format_row(name: str, verdict: RowVerdict, seconds: float) -> str:
         verdict.peak_bytes >> 20,
         "-" if verdict.elections is None else verdict.elections,
         *(f"<{bound * 1000:.0f} ms" if bound else "-" for bound in (verdict.turn_seconds, verdict.core_wait_seconds)),
+        verdict.turn_work or "-",
         f"{seconds:.0f} s",
         "FAILED: " + "; ".join(verdict.faults) if verdict.faults else "ok",
     )
@@ -61,7 +63,7 @@ def run_table(options: argparse.Namespace) -> bool:
     program = build_go_client("neighbours/*.go", BUILD / "clients")
     options.logs.mkdir(parents=True, exist_ok=True)
     kept, passed = Path(tempfile.mkdtemp(prefix="logs-", dir=options.logs)), 0
-    print(LINE.format("row", "worst wait", "peak MiB", "elections", "turn", "no core", "took", "verdict"), flush=True)
+    print(LINE.format(*COLUMNS), flush=True)
     for name in names:
         began, logs = time.monotonic(), kept / name
         logs.mkdir()

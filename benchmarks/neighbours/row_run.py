@@ -47,6 +47,7 @@ class RowVerdict:
     peak_bytes: int = 0
     elections: int | None = None
     turn_seconds: float | None = None  # an upper bound
+    turn_work: str = ""  # what took that long
     core_wait_seconds: float | None = None  # the same for turns that mostly waited for a core
 
 
@@ -110,6 +111,7 @@ class RowRun:
             if "\netcdkit_" in before and not self._deaths():
                 after = _read_metrics(self._members)
                 verdict.turn_seconds = longest_pause(before, after, for_core=False) or PAUSE_SECONDS
+                verdict.turn_work = slowest_work(before, after)
                 verdict.core_wait_seconds = longest_pause(before, after, for_core=True)
         except (EtcdError, OSError, ValueError) as error:
             verdict.faults.append(f"no status after the load: {error}")
@@ -227,13 +229,20 @@ def _read_metrics(members: Sequence[Member]) -> str:
     return b"".join(pages).decode()
 
 
-def longest_pause(before: str, after: str, *, for_core: bool) -> float | None:
+def slowest_work(before: str, after: str) -> str:
+    """Return the label of the longest pause between two readings of the metrics; empty if there was none."""
+    works = sorted(set(re.findall(r'work="(.*?)"', after)))
+    bounds = {work: bound for work in works if (bound := longest_pause(before, after, for_core=False, work=work))}
+    return max(bounds, key=bounds.__getitem__, default="")
+
+
+def longest_pause(before: str, after: str, *, for_core: bool, work: str = "") -> float | None:
     """Return the lowest bound of the histogram that covers all pauses between two readings of the metrics, if any."""
 
     def count_up_to_bounds(text: str) -> Counter[float]:
         counts = Counter[float]()
         for labels, count in re.findall(r"^etcdkit_pause_duration_seconds_bucket{(.*)} (\d+)", text, re.MULTILINE):
-            if (WAITING_FOR_CORE in labels) == for_core:
+            if (WAITING_FOR_CORE in labels) == for_core and work in labels:
                 counts[float(re.findall(r'\ble="(.*?)"', labels)[0])] += int(count)
         return counts
 

@@ -9,7 +9,7 @@ import pytest
 from benchmarks.go_clients import build_go_client
 from benchmarks.member import REFERENCE_VARIABLE
 from benchmarks.neighbours import __main__ as table
-from benchmarks.neighbours.row_run import RowRun, longest_pause
+from benchmarks.neighbours.row_run import RowRun, longest_pause, slowest_work
 from benchmarks.neighbours.rows import ROWS, Neighbours, select
 from tests import memory_limit
 from tests.clients.machine import go_etcd, need_program
@@ -43,6 +43,7 @@ def test_the_longest_turn_leaves_out_earlier_pauses_and_waits_for_a_core():
     assert longest_pause(before, after, for_core=False) == 0.08
     assert longest_pause(before, after, for_core=True) == 0.16
     assert longest_pause(after, after, for_core=False) is None
+    assert slowest_work(before, after + page("answers and events", 9, 9, 9, 9)) == "apply"
 
 
 def test_the_table_does_not_run_without_a_memory_limit(monkeypatch):
