@@ -1,6 +1,7 @@
-"""A memory limit for a process and its children: a cgroup below that of the test, and samples of their memory.
+"""A memory limit for a process and its children: a cgroup, and samples of their memory.
 
-The group needs root and cgroup v1. Without it, nothing is killed, and only `peak_bytes` shows an excess.
+The group needs root, or a part of cgroup v2 that is delegated to the user. Without it, nothing is killed, and only
+`peak_bytes` shows an excess.
 """
 
 import re
@@ -15,6 +16,8 @@ from benchmarks.process import BenchError, memory_of
 from tests.patience import wait_until
 
 SAMPLE_SECONDS = 0.05
+CGROUPS = Path("/sys/fs/cgroup")
+NOT_ENFORCED = "a memory limit needs the right to create a cgroup with the memory controller: run as root"
 
 
 class MemoryLimit:
@@ -34,7 +37,8 @@ class MemoryLimit:
     def kills(self) -> int:
         if self._group is None:
             return 0
-        return int(re.findall(r"oom_kill (\d+)", (self._group / "memory.oom_control").read_text())[0])
+        name = "memory.events" if (self._group / "memory.events").exists() else "memory.oom_control"
+        return int(re.findall(r"oom_kill (\d+)", (self._group / name).read_text())[0])
 
     def sample_until(self, ending: threading.Event) -> None:
         children = Children()
@@ -45,16 +49,33 @@ class MemoryLimit:
                     self.peak_bytes = max(self.peak_bytes, int(total_mib * 2**20))
 
 
+def _find_parent() -> Path | None:
+    """Return the nearest group whose children can have a memory limit."""
+    groups = Path("/proc/self/cgroup").read_text()
+    if own := re.search(r":memory:/(.*)", groups):
+        return CGROUPS / "memory" / own[1]
+    if own := re.search(r"^0::/(.*)", groups, re.MULTILINE):
+        # In v2, a group with processes cannot limit its children, unless it is the root.
+        for path in (Path(own[1]), *Path(own[1]).parents):
+            if "memory" in (CGROUPS / path / "cgroup.subtree_control").read_text().split():
+                return CGROUPS / path
+    return None
+
+
 def _create_group(size_bytes: int) -> Path | None:
-    own = re.search(r":memory:(.*)", Path("/proc/self/cgroup").read_text())
-    if not own:
-        return None
     try:
-        group = Path(tempfile.mkdtemp(prefix="etcdkit-", dir=f"/sys/fs/cgroup/memory{own[1]}"))
+        if not (parent := _find_parent()):
+            return None
+        group = Path(tempfile.mkdtemp(prefix="etcdkit-", dir=parent))
     except OSError:
         return None
-    (group / "memory.limit_in_bytes").write_text(str(size_bytes))
-    (group / "memory.swappiness").write_text("0")
+    if (group / "memory.max").exists():
+        (group / "memory.max").write_text(str(size_bytes))
+        if (group / "memory.swap.max").exists():  # a kernel may lack swap
+            (group / "memory.swap.max").write_text("0")
+    else:
+        (group / "memory.limit_in_bytes").write_text(str(size_bytes))
+        (group / "memory.swappiness").write_text("0")
     return group
 
 

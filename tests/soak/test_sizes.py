@@ -13,6 +13,7 @@ from benchmarks.paired import running_on
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.e2e.repairs import CONFIRMED, INSTALLED, store_of
+from tests.memory_limit import NOT_ENFORCED, memory_limit
 from tests.ours import ours_binary
 from tests.patience import wait_until
 from tests.reference import REPOSITORY
@@ -71,6 +72,8 @@ def read_hash(cluster, member, pods):
 def test_a_size_of_the_manual_is_enough(scale, tmp_path):
     pods, updates_per_second, cores, memory_bytes, quota_bytes, disk_bytes = read_row(scale.name)
     assert (pods, updates_per_second) == (scale.pods, scale.updates_per_second)
+    with memory_limit(memory_bytes) as limit:
+        assert limit.is_enforced, NOT_ENFORCED
     with (
         running_on(sorted(os.sched_getaffinity(0))[:cores]),
         start_reference_cluster(
@@ -82,8 +85,6 @@ def test_a_size_of_the_manual_is_enough(scale, tmp_path):
             disk_bytes=disk_bytes,
         ) as cluster,
     ):
-        if not cluster.members[0].memory.is_enforced:
-            pytest.skip("a memory limit needs root and cgroup v1")
         with BlockingChannel(cluster.leader().endpoint) as channel:
             load(channel, pods)
         leader = cluster.leader()

@@ -8,6 +8,7 @@ import pytest
 from etcdkit.embed.index_memory import ENOUGH, TOO_LITTLE, Headroom, estimate_bytes
 from etcdkit.state.mvcc.index import Index
 from etcdkit.state.mvcc.key_history import PUT, pack_record
+from tests.memory_limit import NOT_ENFORCED
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import read_page
@@ -47,7 +48,7 @@ def test_a_member_reads_the_limit_of_its_cgroup(tmp_path):
     with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], memory_bytes=512 * MIB) as cluster:
         [member] = cluster.members
         if not member.memory.is_enforced:
-            pytest.skip("a memory limit needs root and cgroup v1")
+            pytest.skip(NOT_ENFORCED)
         page = read_page(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS)[1].decode()
         values = dict(line.rsplit(" ", 1) for line in page.splitlines())
         assert float(values["etcdkit_memory_limit_bytes"]) == 512 * MIB
