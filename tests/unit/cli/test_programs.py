@@ -140,4 +140,5 @@ def test_etcdctl_works_with_protobuf_alone(run: Run, member: RunningEtcd) -> Non
 def test_an_embedded_member_says_what_to_install(run: Run) -> None:
     last_line = run("from etcdkit import Etcd").stderr.splitlines()[-1]
 
-    assert last_line == f"ModuleNotFoundError: etcdkit.Etcd needs the libraries of a server: {INSTALL}"
+    message = last_line.partition(". Site initialization is disabled")[0]  # Python 3.15 adds this hint under -S
+    assert message == f"ModuleNotFoundError: etcdkit.Etcd needs the libraries of a server: {INSTALL}"
