@@ -6,6 +6,8 @@ input, which may need a pong or a close frame, waits for the last part, and so d
 
 from __future__ import annotations
 
+import asyncio
+from functools import partial
 from typing import Any, Final
 
 from uvicorn.protocols.utils import ClientDisconnected
@@ -26,6 +28,10 @@ class WebSocket(WebSocketsSansIOProtocol):
         self._is_in_frame = False
         self._held_input = b""
         self._must_shut_down = False
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        self.app = partial(_run_app, self.app, transport)
 
     def data_received(self, data: bytes) -> None:
         if self._is_in_frame:
@@ -68,3 +74,11 @@ class WebSocket(WebSocketsSansIOProtocol):
             if not self.read_paused:
                 self.transport.resume_reading()
             self.data_received(data)
+
+
+async def _run_app(app: Any, transport: asyncio.BaseTransport, *arguments: Any) -> None:
+    try:
+        await app(*arguments)
+    except asyncio.CancelledError:
+        if not transport.is_closing():  # Else the program ends, and uvicorn would log a traceback.
+            raise

@@ -140,3 +140,23 @@ def test_a_slow_websocket_holds_no_copy_and_gets_no_frame_inside_another(tmp_pat
                 assert ws.close_code == 1012
 
     run(scenario())
+
+
+def test_an_exit_inside_a_frame_logs_no_error(tmp_path, caplog):
+    async def scenario():
+        async with serve(tmp_path) as (http, dial, put), connect("ws://x/v3/watch", sock=dial()) as ws:
+            await ws.send(create(1))
+            await ws.recv()
+            (served,), (task,) = http._state.connections, http._state.tasks
+            ws.transport.pause_reading()
+            await put()
+            await until(lambda: not served.writable.is_set())
+
+            http.close_gracefully()
+            http.abort()
+            task.cancel()
+            await task
+            ws.transport.abort()
+
+    run(scenario())
+    assert not [record for record in caplog.records if record.exc_info]
