@@ -85,8 +85,8 @@ cdef class Stream:
     cdef bytes content_type                # None: exactly application/grpc
     cdef list header_list
     cdef size_t header_bytes
-    cdef bint is_post, is_grpc, bad_timeout
-    cdef bint bad_header                   # invalid header fields, or a body of the wrong length; the stream is reset
+    cdef uint8_t is_post, is_grpc, bad_timeout
+    cdef uint8_t bad_header                # invalid header fields, or a body of the wrong length; the stream is reset
     cdef int fields_seen                   # of a request: FIELD_... bits
     cdef size_t body_left                  # what remains of content-length, if FIELD_LENGTH was seen
     cdef readonly bint plain               # not gRPC: bytes are passed on unchanged; Invariant: plain => streaming
