@@ -23,6 +23,8 @@ LONG_TEXT_BYTES_MIN: Final = 1 << 16
 class WebSocket(WebSocketsSansIOProtocol):
     """One connection. In a message with CHUNK_REST_KEY, "bytes" is a part of a text in UTF-8."""
 
+    app: Any  # mypyc builds without uvicorn, which declares it
+
     def __init__(self, **settings: Any) -> None:
         super().__init__(**settings)
         self._is_in_frame = False
