@@ -17,7 +17,8 @@ def encode_varint(value: int) -> bytes:
     """Return `value` as protobuf encodes it; a negative int64 takes ten bytes."""
     if 0 <= value < 16384:
         return LAST_GROUPS[value]
-    value &= 0xFFFF_FFFF_FFFF_FFFF
+    if value >> 62:  # the mask is a long integer, which is slow in compiled code
+        value &= 0xFFFF_FFFF_FFFF_FFFF
     encoded = MORE_GROUPS[value & _PAIR_BITS]
     value >>= 14
     while value > _PAIR_BITS:

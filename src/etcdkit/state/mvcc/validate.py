@@ -39,7 +39,8 @@ def check_range_request(request: RangeRequest, checks_order: bool = False) -> No
     # panic (etcd issue 13554); 3.6 refuses both.
     if checks_order and request.sort_order not in SORT_ORDERS:
         raise InvalidSortOption
-    if request.sort_target not in SORT_TARGETS and request.sort_order in SORT_ORDERS:
+    target: int = request.sort_target
+    if target and target not in SORT_TARGETS and request.sort_order in SORT_ORDERS:
         raise InvalidSortOption
 
 
