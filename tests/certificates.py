@@ -179,7 +179,9 @@ def make_tls(folder: Path) -> Tls:
     return Tls((*pair.flags(), *pair.flags("peer-"), *peers), authority, pair)
 
 
-def _add_key_ids(builder, key, issuer_key):
+def _add_key_ids(
+    builder: x509.CertificateBuilder, key: ec.EllipticCurvePrivateKey, issuer_key: ec.EllipticCurvePrivateKey
+) -> x509.CertificateBuilder:
     own = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
     issuers = x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key())
     return builder.add_extension(own, critical=False).add_extension(issuers, critical=False)
