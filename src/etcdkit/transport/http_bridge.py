@@ -95,8 +95,8 @@ class HttpBridge:
                 )
             await run_charged(self._app, scope, exchange.receive, exchange.send)
         except asyncio.CancelledError:
-            # Nobody awaits this task, so it would keep the error and its frames. That is a reference cycle: in newer
-            # Pythons, the frame of `asyncio.wait` refers to the task.
+            # A cancelled task keeps its traceback until it is awaited, and this one never is. In newer Pythons, the
+            # frame of `asyncio.wait` in that traceback refers to the task, which makes a reference cycle.
             pass
         except Exception as error:
             exchange.fail()

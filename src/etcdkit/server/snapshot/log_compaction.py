@@ -6,7 +6,7 @@ Rules
   * Every 100 applied entries, the log is cut down to the catch-up entries, and to a limit in bytes.
   * The leader keeps more for a connected follower that is behind, up to `--snapshot-count`. Under load the catch-up
     entries last for a fraction of a second, and a stall of its disk must not cost a snapshot.
-  * What a follower needs after the snapshot that it gets (`send.py`) stays, whatever that flag says.
+  * If a follower gets a snapshot (`send.py`), the leader keeps the later entries, even beyond `--snapshot-count`.
   * What stays for followers beyond the limit in bytes goes to disk (`log_spill.py`), which has a limit of its own.
   * If the disk has no room, it stays in memory, within smaller limits. The disk is tried again once those are too small
     for a snapshot. So a follower catches up if either has enough room.
