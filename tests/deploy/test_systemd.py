@@ -48,6 +48,20 @@ ETCDCTL_KEY=/etc/etcd/backup.key
 END
 """
 
+# The host may have cgroup v1, so the tests' own limit is tried in the guest, too.
+LIMIT_FILES = ("tests/memory_limit.py", "tests/patience.py", "benchmarks/children.py", "benchmarks/process.py")
+EXCEED_LIMIT = """
+/opt/etcdkit/bin/python - <<END
+import subprocess
+from tests.memory_limit import memory_limit
+
+with memory_limit(32 << 20) as limit:
+    for size in ("8M", "64M"):
+        allocate = ["dd", "if=/dev/zero", "of=/dev/null", f"bs={size}", "count=1", "status=none"]
+        print(subprocess.call([*limit.launcher, *allocate]), limit.kills)
+END
+"""
+
 
 @pytest.fixture(scope="module")
 def disks(tmp_path_factory):
@@ -56,6 +70,7 @@ def disks(tmp_path_factory):
     run("cp", "-a", provide("guest"), tree)
     shutil.copytree(REPOSITORY / "contrib/systemd", tree / "srv", dirs_exist_ok=True)
     shutil.copy(RELEASED_UNIT, tree / "srv")
+    run("cp", "--parents", *LIMIT_FILES, tree / "srv", cwd=REPOSITORY)
     wheel = {"DIST": str(tree / "srv"), "PYTHONS": "python3.11"}
     run(REPOSITORY / "tools/build_wheels.sh", env=os.environ | QUICK_BUILD | wheel)
     # Before the boot, because pip needs the network.
@@ -129,6 +144,22 @@ def test_install_crash_backup_restore_and_shutdown(guest):
     assert log.index("Snapshot saved at /var/lib/etcd-archive") < log.index("Stopping etcd.service")
     assert "etcd.service: Deactivated successfully" in log
     assert "Failed with result" not in log
+
+
+def test_memory_limits_on_cgroup_v2(guest):
+    def read_budget_mib(unit, limits):
+        guest.run(f"systemctl set-property {unit} {limits}; systemctl restart etcd")
+        page = guest.run(r"exec 3<>/dev/tcp/127.0.0.1/2379; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; cat <&3")
+        return float(re.search(r"^etcdkit_memory_budget_bytes (.*)", page, re.MULTILINE)[1]) / 2**20
+
+    assert guest.run("stat --file-system --format=%T /sys/fs/cgroup") == "cgroup2fs"
+    assert guest.run(EXCEED_LIMIT).splitlines() == ["0 0", "-9 1"]
+    assert guest.run("find /sys/fs/cgroup -name 'etcdkit-*'") == ""
+
+    guest.run(INSTALL_UNIT)
+    assert read_budget_mib("etcd", "MemoryMax=800M") == 200
+    assert read_budget_mib("etcd", "MemoryHigh=600M") == 150
+    assert read_budget_mib("system.slice", "MemoryMax=500M") == 125
 
 
 def test_upgrade_and_rollback_by_the_link(guest):
