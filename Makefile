@@ -8,8 +8,6 @@ SECONDS ?= 30
 DIR ?= .reference/raft-scenarios
 PYTEST = -m pytest --numprocesses=4 --dist=loadfile -rfEs --durations=20
 UNIT_TESTS = tests/unit --part=unit
-# The verdicts on certificates are slow, but they depend on the ssl module of each Python.
-NEWEST_TESTS = $(UNIT_TESTS) tests/unit/transport/tls/test_verdicts.py
 # Between them they use every library that the product depends on.
 LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/auth server/metrics embed/discovery \
 	storage/backend/test_backend.py storage/wal/test_record.py transport/tls transport/http1/test_server.py \
@@ -82,9 +80,8 @@ test-lowest: dev      ## the tests that use libraries, with the lowest version o
 	.venv/bin/python tools/environment.py lowest
 	build/env-lowest/bin/python $(PYTEST) $(LIBRARY_TESTS) $(ARGS)
 
-test-newest: dev      ## the unit tests on the newest Python on the PATH or in pyenv, if it is newer than that of .venv
-	if .venv/bin/python tools/environment.py newest; then build/env-newest/bin/python $(PYTEST) $(NEWEST_TESTS) $(ARGS); \
-	else [ $$? = 3 ]; fi
+test-newest:          ## `make test`, or TARGET, on conda-forge's newest supported Python, or on PYTHON_VERSION
+	@tools/newest.sh $(or $(TARGET),test)
 
 test-windows: dev     ## the client and etcdctl on a Windows Python under wine; needs micromamba
 	@tools/test_windows.sh

@@ -2,7 +2,7 @@
 # Fills dist/: the sources, a wheel for each version of Python that is at hand, and a py3-none-any wheel with the client
 # and etcdctl for all other systems. `make wheels` calls it.
 #
-#   tools/build_wheels.sh                             python3.11 to python3.14, as far as they are on the PATH
+#   tools/build_wheels.sh                             python3.11 to python3.15, as far as they are on the PATH
 #   PYTHONS="/opt/3.12/bin/python3 python3.13" ...    these interpreters instead
 #   DIST=/tmp/wheels ...                              that folder instead
 #   ETCDKIT_PURE=1 ...                                nothing is compiled by mypyc: quicker to build, slower to run
@@ -15,7 +15,7 @@ cd "$(dirname "$0")/.."
 dist=${DIST:-dist}
 pythons=${PYTHONS:-}
 if [ -z "$pythons" ]; then
-  for name in python3.11 python3.12 python3.13 python3.14; do
+  for name in python3.11 python3.12 python3.13 python3.14 python3.15; do
     # Asked to run, since pyenv has a script of that name for versions that are not chosen.
     "$name" -c 'import venv, ensurepip' 2>/dev/null && pythons="$pythons $name"
   done

@@ -2,7 +2,6 @@
 
 python tools/environment.py lowest      each library at the lowest version that pyproject.toml admits
 python tools/environment.py coverage    every Python process records the lines that it runs
-python tools/environment.py newest      the newest Python on the PATH or in pyenv; exit code 3 if .venv has it already
 python tools/environment.py release REV etcdkit at that commit, without mypyc; prints the directory of its programs
 """
 
@@ -22,7 +21,6 @@ from typing import Final
 
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 PROJECT: Final = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]
-EXIT_NONE_NEWER: Final = 3
 RECORDER: Final = str(REPOSITORY / "tools" / "record_coverage.py")
 START_COVERAGE: Final = f"import pathlib; exec(pathlib.Path({RECORDER!r}).read_text(), {{'__file__': {RECORDER!r}}})"
 
@@ -65,29 +63,6 @@ def create_overlay(folder: Path, requirements: Sequence[str], at_start: str = ""
         script.chmod(0o755)
 
 
-def find_newest_python() -> tuple[int, str]:
-    """Return the minor version and the path of the newest Python that works, among those that the classifiers name."""
-    named = re.findall(r"Python :: 3\.(\d+)", " ".join(PROJECT["classifiers"]))
-    pyenv = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
-    for minor in sorted(map(int, named), reverse=True):
-        name = f"python3.{minor}"
-        for path in filter(None, [shutil.which(name), *pyenv.glob(f"versions/*/bin/{name}")]):
-            # pyenv puts a script on the PATH even for a version that is not selected; that one fails.
-            if subprocess.run([path, "-c", "import venv, ensurepip"], capture_output=True, check=False).returncode == 0:
-                return minor, str(path)
-    return sys.version_info.minor, sys.executable
-
-
-def create_newest(folder: Path) -> int:
-    minor, python = find_newest_python()
-    if minor <= sys.version_info.minor:
-        print(f"skipped: there is no newer Python than 3.{sys.version_info.minor} on the PATH or in pyenv")
-        return EXIT_NONE_NEWER
-    print(f"installing etcdkit for Python 3.{minor}, without mypyc", flush=True)
-    create(folder, python, ["--editable", ".[test]"])
-    return 0
-
-
 def create_release(folder: Path, commit: str) -> None:
     installed = folder / "installed"
     if not installed.exists():
@@ -115,8 +90,6 @@ def main(words: list[str]) -> int:
             shutil.rmtree(build / "coverage", ignore_errors=True)
             (build / "coverage").mkdir(parents=True)
             create_overlay(build / "env-coverage", ["coverage>=7.10"], START_COVERAGE)
-        case ["newest"]:
-            return create_newest(build / "env-newest")
         case ["release", commit]:
             create_release(build / f"env-release-{commit}", commit)
         case _:

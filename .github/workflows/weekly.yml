@@ -31,7 +31,7 @@ jobs:
           persist-credentials: false
           # make campaign installs an earlier release from the history.
           fetch-depth: 0
-      - if: matrix.target == 'deploy-test'
+      - if: matrix.target == 'deploy-test' || matrix.target == 'test-newest'
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -41,12 +41,6 @@ jobs:
         with:
           go-version: "1.26"
           cache: false
-      - name: Install the newest Python
-        if: matrix.target == 'test-newest'
-        run: |
-          pip install uv
-          uv python install --no-bin 3.14
-          dirname "$(uv python find --managed-python 3.14)" >>"$GITHUB_PATH"
       - name: Let git read the checkout, which another user owns
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Fail without namespaces, instead of skipping their tests
