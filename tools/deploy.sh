@@ -3,6 +3,7 @@
 #
 #   tools/deploy.sh base       a minimal Debian 12 with Python 3.11; also installs QEMU and container engines here
 #   tools/deploy.sh guest      the same with systemd, a kernel, and Debian's etcd package as a file
+#   tools/deploy.sh python     in place of the image's base: its release of Debian, with its Python from conda-forge
 #   tools/deploy.sh node       Kubernetes and CoreDNS from conda-forge
 #   tools/deploy.sh storage    rclone and MinIO from conda-forge
 #
@@ -36,15 +37,19 @@ install_tools() {
 # The namespaces end with the script, so no mount or process is left.
 inside() { unshare --pid --fork --mount-proc --root="$folder" env LC_ALL=C sh -ec "$1"; }
 
-make_base() {
-  unshare --mount debootstrap --variant=minbase bookworm "$folder"
+bootstrap() {
+  unshare --mount debootstrap --variant=minbase --include=netbase "$1" "$folder"
   echo force-unsafe-io >"$folder/etc/dpkg/dpkg.cfg.d/unsafe-io"
   cp /etc/hosts "$folder/etc/"
-  inside 'apt-get install -y -qq --no-install-recommends python3-venv python3-dev python-is-python3 netbase
-    apt-get clean'
   # pip trusts the same authorities as on this machine, for example that of a company's proxy.
   cp "${PIP_CERT:-/etc/ssl/certs/ca-certificates.crt}" "$folder/etc/pip-ca.crt"
   printf '[global]\ncert = /etc/pip-ca.crt\n' >"$folder/etc/pip.conf"
+}
+
+make_base() {
+  bootstrap bookworm
+  inside 'apt-get install -y -qq --no-install-recommends python3-venv python3-dev python-is-python3
+    apt-get clean'
 }
 
 make_guest() {
@@ -61,13 +66,22 @@ make_guest() {
 }
 
 from_conda_forge() {
-  command -v micromamba >/dev/null || fail "micromamba, to install from conda-forge: $*"
-  micromamba create --quiet --yes --prefix "$folder" --override-channels --channel conda-forge --no-deps "$@"
+  command -v micromamba >/dev/null || fail "micromamba, to install from conda-forge"
+  micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$@"
 }
 
-make_node() { from_conda_forge kubernetes-{server,node,client}=1.34 coredns; }
+make_python() {
+  tag=$(sed -n 's/^FROM .*python:\([^ ]*\)$/\1/p' contrib/Containerfile)
+  bootstrap "${tag##*-}"
+  inside 'apt-get clean'
+  # Not in /usr/local itself, where its libraries would hide those of Debian.
+  from_conda_forge "$folder/opt/python" --always-copy --relocate-prefix /opt/python "python=${tag%%-*}"
+  ln -s /opt/python/bin/python /opt/python/bin/python3 "$folder/usr/local/bin/"
+}
 
-make_storage() { from_conda_forge minio-server rclone; }
+make_node() { from_conda_forge "$folder" --no-deps kubernetes-{server,node,client}=1.34 coredns; }
+
+make_storage() { from_conda_forge "$folder" --no-deps minio-server rclone; }
 
 [ "$1" = storage ] || install_tools >&2
 if [ ! -e "$folder.complete" ]; then

@@ -1,7 +1,7 @@
 """Builds contrib/Containerfile with buildah, into an archive that podman and containerd load.
 
-Debian with its own Python stands in for the base image, so no registry is needed. The steps are isolated by chroot,
-which also works inside another container. Their layers are cached in build/deploy.
+Debian with conda-forge's Python stands in for the base image, so no registry is needed. The steps are isolated by
+chroot, which also works inside another container. Their layers are cached in build/deploy.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from functools import cache
 from pathlib import Path
 
 from tests.clients.test_container import CONTAINERFILE, instructions
-from tests.deploy.host import BUILD, QUICK_BUILD, provide, run
+from tests.deploy.host import BUILD, provide, run
 from tests.reference import REPOSITORY
 
 IMAGE = "localhost/etcdkit:latest"
@@ -45,9 +45,7 @@ def build_image():
     """Return the archive of IMAGE. ETCDKIT_IMAGE_ARCHIVE names one that exists."""
     if given := os.environ.get("ETCDKIT_IMAGE_ARCHIVE"):
         return Path(given).absolute()
-    variables = QUICK_BUILD | {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
-    settings = [f"--env={name}={value}" for name, value in variables.items()]
-    make_from_files(instructions("FROM")[-1], provide("base"), *settings)
+    make_from_files(instructions("FROM")[-1], provide("python"), "--env=PATH=/usr/local/bin:/usr/sbin:/usr/bin")
     buildah("build", *LIMITS, "--layers", "--pull=never", "--file", CONTAINERFILE, "--tag", IMAGE, REPOSITORY)
     return save(IMAGE, BUILD / "etcdkit.tar")
 

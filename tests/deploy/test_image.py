@@ -34,6 +34,13 @@ def run_beside_member(image, volume, command, *flags):
     return run_isolated(script, timeout=PATIENCE_SECONDS)
 
 
+def test_the_hot_modules_and_the_checksum_are_compiled(image):
+    container = buildah("from", *LIMITS, "--pull=never", image)
+    code = "import google_crc32c, etcdkit.raft.raft as raft; print(raft.__file__, google_crc32c.implementation)"
+
+    assert buildah("run", container, "--", "python", "-c", code).endswith(".so c")
+
+
 def test_a_member_keeps_its_data_in_the_volume(image, tmp_path):
     # A container engine gives a new volume the owner that its folder has in the image.
     container = buildah("from", *LIMITS, "--pull=never", image)
