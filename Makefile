@@ -69,7 +69,7 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 	build/env-coverage/bin/python -m coverage combine --quiet
 	build/env-coverage/bin/python -m coverage report
 
-### More tests; CI runs the first after `make check` and `make test`
+### More tests; CI runs the first after `make check` and `make test-newest`
 
 test-rest: dev        ## the slow rest (tests/slow.txt), and what `make test` skipped; builds upstream etcd 3.5, 3.6 and 3.7
 	tools/clients.sh >/dev/null & trap wait EXIT; \

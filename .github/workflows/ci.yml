@@ -37,6 +37,10 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 22
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - name: Let git read the checkout, which another user owns
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Fail without namespaces, instead of skipping their tests

@@ -17,7 +17,7 @@ jobs:
       matrix:
         # Not `attacks` and `bench`: they measure times, and need a machine of their own.
         target: [sim, crash, campaign, client-campaign, backup-model, rescue-model, round-trip, v2-compare, proxy-compare,
-                 damage, damage-cluster, deploy-test, soak, test-lowest, test-newest]
+                 damage, damage-cluster, deploy-test, soak, test, test-lowest]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:  # as in ci.yml
@@ -31,7 +31,7 @@ jobs:
           persist-credentials: false
           # make campaign installs an earlier release from the history.
           fetch-depth: 0
-      - if: matrix.target == 'deploy-test' || matrix.target == 'test-newest'
+      - if: matrix.target == 'deploy-test'
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
