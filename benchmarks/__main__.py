@@ -12,9 +12,11 @@ from types import FrameType
 from typing import Final
 
 from benchmarks import catalogue, pictures, report
+from benchmarks.everyday import Everyday
 from benchmarks.full_size import tables
 from benchmarks.full_size.scenario import KubernetesStore
 from benchmarks.full_size.steps import STEPS
+from benchmarks.go_clients import can_build_go_clients
 from benchmarks.h2load import find_h2load
 from benchmarks.machine import describe_machine
 from benchmarks.member import (
@@ -59,6 +61,9 @@ def main(arguments: list[str]) -> int:
     except (ValueError, BenchError) as error:
         print(error, file=sys.stderr)
         return EXIT_USAGE
+    if not (names or options.write or can_build_go_clients()):
+        print("the everyday load is left out: it needs Go", file=sys.stderr)
+        scenarios = [one for one in scenarios if not isinstance(one, Everyday)]
     try:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=options.dir) as name:
             bench = Workbench(

@@ -10,6 +10,7 @@ from typing import Final
 from benchmarks import messages
 from benchmarks.cluster import OnCluster
 from benchmarks.distance import Distance
+from benchmarks.everyday import Everyday
 from benchmarks.failover import FAULTS, Failover
 from benchmarks.fleet import Fleet, FleetRestarts, KeepAlives
 from benchmarks.full_size.objects import SCALES
@@ -242,6 +243,8 @@ FAILOVER: Final = tuple(Failover(fault=fault, size=size) for size in (3, 5) for 
 # The rows that the manual shows: `--only light` and `--only busy`.
 GROUPS: Final = {
     "light": (
+        "everyday-cpu",
+        "everyday-p50",
         "real-paced-cpu",
         "real-paced-p50",
         "real-paced-rss",
@@ -274,6 +277,7 @@ SCENARIOS: Final[tuple[Scenario, ...]] = (
     *PYTHON_CLIENTS,
     MEMORY_AFTER_PUTS,
     MANY_KEYS,
+    Everyday(),
     *REAL,
     *FAILOVER,
 )

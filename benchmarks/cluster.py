@@ -16,7 +16,7 @@ from typing import Final
 
 from benchmarks import messages
 from benchmarks.access import OPEN, Access
-from benchmarks.member import Contender, Member, member_command, wait_until_healthy
+from benchmarks.member import Contender, Member, Program, member_command, wait_until_healthy
 from benchmarks.process import BenchError, end_process, start_process
 from benchmarks.relay import relay
 from benchmarks.requests import H2loadReads, H2loadWrites
@@ -80,7 +80,7 @@ class Cluster:
 
 @contextmanager
 def running_cluster(
-    contender: Contender,
+    contender: Program,
     folder: Path,
     access: Access = OPEN,
     *,

@@ -11,9 +11,13 @@ from benchmarks.member import CURRENT_ETCD
 from benchmarks.process import BenchError
 
 
+def can_build_go_clients() -> bool:
+    return bool(shutil.which("go")) and CURRENT_ETCD.exists()
+
+
 def build_go_client(pattern: str, program: Path) -> Path:
     """Build it in the module of tools/build_etcd.sh and with its flags, so the libraries come from Go's cache."""
-    if not shutil.which("go") or not CURRENT_ETCD.exists():
+    if not can_build_go_clients():
         raise BenchError("these clients need Go: install it, and run `tools/build_etcd.sh 3.7.4`")
     sources = sorted((Path(__file__).parent / "clients").glob(pattern))
     built = subprocess.run(

@@ -15,8 +15,9 @@ import ssl
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -57,11 +58,30 @@ class Contender(enum.Enum):
             path = DEBIAN_ETCD
         else:
             path = named_reference() or (CURRENT_ETCD if CURRENT_ETCD.exists() else ETCD_35)
-        if path.is_dir():
-            raise BenchError(f"{path} is a directory: name the program in it")
-        if not os.access(path, os.X_OK):
-            raise BenchError(f"{path} is missing: `make bench` sets up what can be had")
+        check_executable(path)
         return path
+
+    @property
+    def flags(self) -> Sequence[str]:
+        return shlex.split(os.environ.get(OUR_FLAGS_VARIABLE, "")) if self is Contender.OURS else ()
+
+
+@dataclass(frozen=True, slots=True)
+class Build:
+    """Any `etcd` that the user names, with flags of its own."""
+
+    executable: Path
+    flags: Sequence[str] = ()
+
+
+Program = Contender | Build
+
+
+def check_executable(path: Path) -> None:
+    if path.is_dir():
+        raise BenchError(f"{path} is a directory: name the program in it")
+    if not os.access(path, os.X_OK):
+        raise BenchError(f"{path} is missing: `make bench` sets up what can be had")
 
 
 def named_reference() -> Path | None:
@@ -123,7 +143,7 @@ def running_member(contender: Contender, folder: Path, access: Access = OPEN) ->
 
 
 def member_command(
-    contender: Contender,
+    contender: Program,
     folder: Path,
     *,
     name: str,
@@ -138,12 +158,11 @@ def member_command(
     program = contender.executable
     if ENABLE_V2 in access.flags and program == CURRENT_ETCD:
         program = ETCD_35
-    our_flags = shlex.split(os.environ.get(OUR_FLAGS_VARIABLE, "")) if contender is Contender.OURS else []
     return [
         str(program),
         *member_flags(name, folder / "data", client_url, peer_urls[name], listed),
         *access.flags,
-        *(flag.replace("{folder}", str(folder)) for flag in our_flags),
+        *(flag.replace("{folder}", str(folder)) for flag in contender.flags),
     ]
 
 

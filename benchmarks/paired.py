@@ -1,8 +1,10 @@
-"""Measures a small difference between two builds, or the cost of a flag: `python -m benchmarks.paired --help`.
+"""Measures a small difference between builds, or the cost of a flag: `python -m benchmarks.paired --help`.
 
 The speed of a shared machine changes by a fifth within seconds, so the rounds of `make bench` cannot show 3 %. Here
 both members get their load at the same time, on the same core: a change slows both alike. The result is the ratio of
 their requests per second of CPU time, so it does not show time that a member spends waiting.
+
+That needs a load that keeps a member busy. For the everyday load and for starts, the builds take turns instead.
 """
 
 from __future__ import annotations
@@ -10,28 +12,34 @@ from __future__ import annotations
 import argparse
 import math
 import os
+import shlex
 import signal
 import statistics
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 from benchmarks import catalogue
 from benchmarks.__main__ import EXIT_FAILED, EXIT_INTERRUPTED, end_as_by_ctrl_c
-from benchmarks.member import OUR_FLAGS_VARIABLE, REFERENCE_VARIABLE, Contender
+from benchmarks.everyday import Everyday
+from benchmarks.member import OUR_FLAGS_VARIABLE, REFERENCE_VARIABLE, Build, Contender, Program, check_executable
 from benchmarks.process import BenchError, end_all
 from benchmarks.requests import H2loadReads, H2loadWrites
 from benchmarks.scenario import Workbench
+from benchmarks.starts import Starts
+from benchmarks.turns import TURNS, running_on, split_cores, take_turns
 
 Requests = H2loadReads | H2loadWrites
 
 SCENARIOS: Final[list[Requests]] = [*catalogue.PUTS, *catalogue.READS, catalogue.TXN]
 ROWS: Final = {each.row.name: each for each in SCENARIOS}
+IN_TURNS: Final[dict[str, Everyday | Starts]] = {"everyday": Everyday(), "real-start": Starts()}
+ROUNDS: Final = 8
 # A round has this part of the row's requests.
 REQUESTS_DIVISOR: Final = 2
 # The sides take turns in starting first.
@@ -41,29 +49,31 @@ ORDERS: Final = ((Contender.OURS, Contender.ETCD), (Contender.ETCD, Contender.OU
 def measure_round(bench: Workbench, scenario: Requests, order: Sequence[Contender]) -> float:
     """Return our requests per second of CPU time, divided by those of the reference."""
     scenario = replace(scenario, shape=replace(scenario.shape, requests=scenario.shape.requests // REQUESTS_DIVISOR))
-    cores = sorted(os.sched_getaffinity(0))
+    member_cores, client_cores = split_cores()
     with ExitStack() as stack:
         benches = [Workbench(stack.enter_context(bench.fresh_folder()), quick=bench.quick) for _ in order]
         # Before the members, so that they stop first: after Ctrl-C that ends the loads, for which the pool waits.
         pool = stack.enter_context(ThreadPoolExecutor(len(order)))
-        with running_on(cores[:1]):
+        with running_on(member_cores):
             members = [stack.enter_context(bench.fresh_member(contender)) for contender in order]
-        with running_on(cores[1:] or cores):
+        with running_on(client_cores):
             samples = dict(zip(order, pool.map(scenario.measure_on, benches, members), strict=True))
     ours, reference = (samples[each][scenario.row.name].server_cpu_us for each in (Contender.OURS, Contender.ETCD))
     assert ours and reference
     return reference / ours
 
 
-@contextmanager
-def running_on(cores: Sequence[int]) -> Iterator[None]:
-    """Threads and processes that are started in this block run only on these cores."""
-    before = os.sched_getaffinity(0)
-    os.sched_setaffinity(0, cores)
-    try:
-        yield
-    finally:
-        os.sched_setaffinity(0, before)
+def compare_in_turns(bench: Workbench, scenario: Everyday | Starts, programs: Sequence[Program], turns: int) -> None:
+    """Print each program's mean cost, and its ratio to that of the last program."""
+    for program in programs:
+        check_executable(program.executable)
+    sides = take_turns(bench, scenario.prepare, programs, turns)
+    for row in scenario.rows:
+        print(row.title)
+        for program, side in zip(programs, sides, strict=True):
+            ratios = [value / last for value, last in zip(side[row.name], sides[-1][row.name], strict=True)]
+            command = shlex.join([str(program.executable), *program.flags])
+            print(f"{statistics.mean(side[row.name]):9.2f} {row.unit:3}  {summarize(ratios)}  {command}", flush=True)
 
 
 def summarize(ratios: Sequence[float]) -> str:
@@ -73,16 +83,28 @@ def summarize(ratios: Sequence[float]) -> str:
     return f"{math.exp(mean):.3f} ({math.exp(mean - margin):.3f} to {math.exp(mean + margin):.3f})"
 
 
+def build(text: str) -> Build:
+    path, *flags = shlex.split(text)
+    return Build(Path(path).absolute(), flags)
+
+
 def parse(arguments: list[str]) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.paired", description="Our rate / the reference's.")
-    parser.add_argument("rows", nargs="+", choices=ROWS, metavar="ROW", help=", ".join(ROWS))
-    parser.add_argument("--rounds", type=int, default=8, metavar="N", help="at least 2; default 8")
+    names, in_turns = [*ROWS, *IN_TURNS], " and ".join(IN_TURNS)
+    about = f"Our rate / the reference's. For {in_turns}: each build's cost / the last one's."
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.paired", description=about)
+    parser.add_argument("rows", nargs="+", choices=names, metavar="ROW", help=", ".join(names))
+    parser.add_argument("--rounds", type=int, metavar="N", help=f"at least 2; default {ROUNDS}, or {TURNS} turns")
+    parser.add_argument(
+        "--builds", nargs="+", type=build, metavar="'PATH FLAGS'", help="instead of ours and the reference"
+    )
     parser.add_argument(
         "--reference", type=Path, default=Contender.OURS.executable, metavar="PATH", help="default: our own `etcd`"
     )
     parser.add_argument("--our-flags", default="", metavar="FLAGS", help="only for our side; {folder} is its folder")
     options = parser.parse_args(arguments)
-    if options.rounds < 2:
+    if options.builds and (options.our_flags or not IN_TURNS.keys() >= set(options.rows)):
+        parser.error(f"--builds is only for {in_turns}, without --our-flags")
+    if options.rounds is not None and options.rounds < 2:
         parser.error("--rounds must be at least 2: one round has no spread")
     return options
 
@@ -96,7 +118,10 @@ def main(arguments: list[str]) -> int:
         with tempfile.TemporaryDirectory(prefix="bench-") as folder:
             bench = Workbench(Path(folder))
             for name in options.rows:
-                ratios = [measure_round(bench, ROWS[name], ORDERS[at % 2]) for at in range(options.rounds)]
+                if name in IN_TURNS:
+                    compare_in_turns(bench, IN_TURNS[name], options.builds or ORDERS[0], options.rounds or TURNS)
+                    continue
+                ratios = [measure_round(bench, ROWS[name], ORDERS[at % 2]) for at in range(options.rounds or ROUNDS)]
                 print(f"{name}: {summarize(ratios)}", flush=True)
     except BenchError as error:
         print(error, file=sys.stderr)

@@ -8,8 +8,8 @@ from benchmarks.charts import Bars, bar_chart
 from benchmarks.runner import Run
 
 HEADLINE: Final = {
-    "real-paced-cpu": "paced: CPU for a request",
-    "real-paced-p50": "paced: latency, p50",
+    "everyday-cpu": "everyday: CPU for an update",
+    "everyday-p50": "everyday: latency, p50",
     "real-paced-rss": "paced: memory",
     "real-distance-follower": "5 ms apart: get at a follower",
     "real-txn-5": "transactions of 5 kB",

@@ -7,10 +7,14 @@ becomes slower later.
 from __future__ import annotations
 
 import statistics
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
+from typing import TypeVar
 
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
 from benchmarks.catalogue import FAILOVER, REAL
+from benchmarks.everyday import Everyday
 from benchmarks.full_size.scenario import KubernetesStore
 from benchmarks.growth import Growth
 from benchmarks.machine import read_cpu_ticks
@@ -21,6 +25,8 @@ from benchmarks.python_clients import PythonCalls
 from benchmarks.requests import DistinctPuts
 from benchmarks.scenario import Row, Sample, Scenario, Workbench
 from benchmarks.storms import STORMS
+
+T = TypeVar("T")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -130,8 +136,7 @@ def _run_rounds(
     say(", ".join(row.title for row in scenario.rows))
     contenders = [one for one in _contenders_of(scenario) if only in (None, one)]
     for number in range(1, rounds + 1):
-        for contender in contenders:
-            samples = _measure(bench, scenario, contender, results)
+        for contender, samples in _measure_round(bench, scenario, contenders, results):
             for result in results:
                 if result.row.name in samples:
                     result.add(contender, samples[result.row.name])
@@ -145,20 +150,31 @@ def _contenders_of(scenario: Scenario) -> list[Contender]:
         return [Contender.OURS]
     if isinstance(scenario, PythonCalls):  # those rows compare two client libraries, not servers
         return [Contender.OURS, Contender.ETCD]
-    if scenario in (*REAL, *FAILOVER, *STORMS) or isinstance(scenario, KubernetesStore):  # against a current etcd
-        return [Contender.OURS, Contender.ETCD]
+    if scenario in (*REAL, *FAILOVER, *STORMS) or isinstance(scenario, KubernetesStore | Everyday):
+        return [Contender.OURS, Contender.ETCD]  # against a current etcd
     return choose_contenders()
 
 
-def _measure(bench: Workbench, scenario: Scenario, contender: Contender, results: list[Result]) -> dict[str, Sample]:
+def _measure_round(
+    bench: Workbench, scenario: Scenario, contenders: list[Contender], results: list[Result]
+) -> Iterator[tuple[Contender, dict[str, Sample]]]:
+    if isinstance(scenario, Everyday):
+        together = _measure(partial(scenario.measure_together, bench, contenders), "side by side", results)
+        yield from zip(contenders, together, strict=True)
+        return
+    for contender in contenders:
+        yield contender, _measure(partial(scenario.measure, bench, contender), contender.value, results)
+
+
+def _measure(measure: Callable[[], T], name: str, results: list[Result]) -> T:
     """Measure, and once more after a failure (another program may have taken the port); the report mentions it."""
     try:
-        return scenario.measure(bench, contender)
+        return measure()
     except BenchError as error:
-        say(f"  {contender.value} once more: {error}")
+        say(f"  {name} once more: {error}")
         for result in results:
-            result.repeated.append(f"{contender.value}: {error}")
-    return scenario.measure(bench, contender)
+            result.repeated.append(f"{name}: {error}")
+    return measure()
 
 
 def _measure_capacity(bench: Workbench, scenario: DistinctPuts) -> Capacity:

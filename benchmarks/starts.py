@@ -9,16 +9,17 @@ import resource
 import statistics
 import subprocess
 import time
-from contextlib import closing, suppress
+from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from pathlib import Path
 from typing import Final
 
 from benchmarks import messages
 from benchmarks.access import OPEN
-from benchmarks.member import HEALTH_PAUSE_SECONDS, START_SECONDS_MAX, Contender, member_command
+from benchmarks.member import HEALTH_PAUSE_SECONDS, START_SECONDS_MAX, Program, member_command
 from benchmarks.process import BenchError, clean_environment, cpu_seconds_of, end_process, start_process
 from benchmarks.real import cost_row
 from benchmarks.scenario import CHECK_SECONDS_MAX, Sample, Workbench
+from benchmarks.turns import Turn
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing.ports import free_port
 
@@ -34,7 +35,10 @@ class Starts:
         cost_row("etcdctl", "CPU of `etcdctl get`, whole process", "ms", 2.5),
     )
 
-    def measure(self, bench: Workbench, contender: Contender) -> dict[str, Sample]:
+    def prepare(self, bench: Workbench, program: Program) -> AbstractContextManager[Turn]:
+        return nullcontext(lambda: self.measure(bench, program))
+
+    def measure(self, bench: Workbench, contender: Program) -> dict[str, Sample]:
         port = free_port()
         address, etcdctl = f"127.0.0.1:{port}", contender.executable.with_name("etcdctl")
         with bench.fresh_folder() as folder, (folder / "log").open("wb") as log:

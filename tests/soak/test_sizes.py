@@ -9,7 +9,7 @@ import pytest
 from benchmarks.clients.protocol import PodJob, ready_client
 from benchmarks.full_size.objects import PODS, SCALES, load
 from benchmarks.full_size.steps import corrupt
-from benchmarks.paired import running_on
+from benchmarks.turns import running_on
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.e2e.repairs import CONFIRMED, INSTALLED, store_of

@@ -26,7 +26,7 @@ def read_figures(page, label):
         ("puts of 256 bytes", "put 256 B, one key, 100x10", 1),
         ("linearizable reads a second", "three members, range of one key", 1),
         ("memory with a million keys", "memory with 1 M keys", 1),
-        ("under light load", "paced: CPU for a request", 1),
+        ("under light load", "everyday: CPU for an update", 1),
         ("[under Kubernetes]", "objects: CPU of all members", 1),
         ("mean latency", "objects: mean request", 1),
     ],

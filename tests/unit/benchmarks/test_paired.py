@@ -14,6 +14,7 @@ from benchmarks import catalogue, paired
 from benchmarks.member import OUR_FLAGS_VARIABLE, REPOSITORY, Contender
 from benchmarks.requests import H2loadWrites
 from benchmarks.scenario import Sample, Workbench
+from benchmarks.starts import Starts
 from tests.patience import PATIENCE_SECONDS
 
 
@@ -51,6 +52,30 @@ def test_one_round_is_refused(capsys):
         paired.parse(["txn", "--rounds=1"])
 
     assert "one round has no spread" in capsys.readouterr().err
+
+
+def test_builds_take_turns_and_are_divided_by_the_last(tmp_path, capsys):
+    order = []
+
+    class KnownStarts(Starts):
+        rows = Starts.rows[:1]
+
+        def measure(self, bench, contender):
+            order.append(int(contender.flags[0]))
+            return {"real-start": Sample(value=order[-1])}
+
+    builds = paired.parse(["real-start", "--builds", *(f"{sys.executable} {cost}" for cost in (6, 2, 4))]).builds
+    paired.compare_in_turns(Workbench(tmp_path), KnownStarts(), builds, 2)
+
+    assert order == [6, 2, 4, 6, 2, 4]
+    assert [line.split()[2] for line in capsys.readouterr().out.splitlines()[1:]] == ["1.500", "0.500", "1.000"]
+
+
+def test_builds_are_refused_for_a_row_that_would_ignore_them(capsys):
+    with pytest.raises(SystemExit):
+        paired.parse(["everyday", "txn", "--builds", "etcd"])
+
+    assert "--builds is only for everyday" in capsys.readouterr().err
 
 
 def run(tmp_path, *arguments):
