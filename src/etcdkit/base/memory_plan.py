@@ -2,13 +2,15 @@
 
     limit of the cgroup  --memory_limit.py-->  budget  -->  pools, Raft log, write buffers  -->  the rest: the reserve
 
-`parts` adds up to at most the limit. What has no part of its own takes its memory from the reserve while it needs it.
+`parts` adds up to the limit. What outgrows its part takes its memory from the reserve while it needs it.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from typing import Final
+
+from etcdkit.base.memory_limit import UNLIMITED_BYTES
 
 # The interpreter, its libraries, and one child process.
 FIXED_BYTES: Final = 80 << 20
@@ -32,6 +34,10 @@ CHILD_BYTES: Final = 32 << 20
 # One paused backup must not stop all others.
 CLIENT_SNAPSHOTS_MIN: Final = 2
 CLIENT_SNAPSHOTS_MAX: Final = 4
+# Planned, but seldom needed. The value cache counts, because the responses of a burst share their values with it.
+STANDBY_BYTES: Final = WAITING_LOGIN_BYTES + CHILD_BYTES + VALUE_CACHE_BYTES
+# Kubernetes' API server has up to 200 writes in flight, and each conflict returns up to 1.5 MiB.
+BURST_BYTES_MAX: Final = 352 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,8 +73,8 @@ class MemoryPlan:
 
     @property
     def parts(self) -> dict[str, int]:
-        """All that can be in memory at once, without the key index."""
-        return {**self._own_parts, "the reserve": self.reserve_bytes}
+        """All that can be in memory at once."""
+        return {**self._own_parts, "the reserve": self.reserve_bytes, "the key index": self.index_bytes}
 
     @property
     def _own_parts(self) -> dict[str, int]:
@@ -82,21 +88,26 @@ class MemoryPlan:
 
     @property
     def reserve_bytes(self) -> int:
-        """What the other parts leave of the limit. A member needs some, even if its limit is too small for that.
-
-        Kubernetes' API server has up to 200 writes in flight, and each conflict returns up to 1.5 MiB. With a limit of
-        512 MiB, they must fit into the budget and the reserve.
-        """
+        """What the other parts leave of the limit. A member needs some, even if its limit is too small for that."""
         size = 3 * self.budget_bytes // 2
         if self.limit_bytes is not None:
             size = min(size, self.limit_bytes - sum(self._own_parts.values()))
         return min(max(size, self.budget_bytes // 2), max(RESERVE_BYTES_MAX, self.budget_bytes // 4))
 
-    def find_shortfall(self, index_bytes: int) -> int:
-        """Return how much of the key index does not fit between the sum of the parts and the limit."""
-        if self.limit_bytes is None:
-            return 0
-        return max(index_bytes - max(self.limit_bytes - sum(self.parts.values()), 0), 0)
+    @property
+    def _rest_bytes(self) -> int:
+        return (self.limit_bytes or UNLIMITED_BYTES) - sum(self._own_parts.values()) - self.reserve_bytes
+
+    @property
+    def index_bytes(self) -> int:
+        """For the key index, and for a follower's entries that are not on disk."""
+        return max(self._rest_bytes, 0)
+
+    @property
+    def overdraft_bytes(self) -> int:
+        """How much of STANDBY_BYTES a burst may use before calls are ended. Only a small reserve needs any."""
+        missing_bytes = min(11 * self.budget_bytes // 4, BURST_BYTES_MAX) - self.budget_bytes - self.reserve_bytes
+        return max(min(missing_bytes, STANDBY_BYTES + min(self._rest_bytes, 0)), 0)
 
     @property
     def catchup_log_bytes(self) -> int:

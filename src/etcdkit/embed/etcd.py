@@ -128,8 +128,8 @@ class Etcd:
 
     async def _start(self, tls: MemberTls) -> None:
         limit_bytes = find_memory_limit()
-        if not self.config.memory_budget_bytes:
-            self.config = replace(self.config, memory_budget_bytes=default_budget_bytes(limit_bytes))
+        budget_bytes = self.config.memory_budget_bytes or default_budget_bytes(limit_bytes)
+        self.config = replace(self.config, memory_budget_bytes=budget_bytes, memory_limit_bytes=limit_bytes)
         config, log = self.config, self._log
         log_starting(log, config, member_initialized=config.has_wal)
         if config.enable_distributed_tracing:
@@ -157,7 +157,7 @@ class Etcd:
         await server.start(services.listener)
         server.tasks.start(log_expiries(tls.find_expiries, log))
         server.tasks.start(tls.keep_connections())
-        server.tasks.start(measure_index(server, limit_bytes))
+        server.tasks.start(measure_index(server))
         if config.auto_join:
             from etcdkit.embed.auto_join.former_cluster import watch_for_former_cluster
 

@@ -14,7 +14,6 @@ from typing import Final
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.server import Server
-from etcdkit.server.settings import CATCHUP_ENTRIES_DEFAULT
 from etcdkit.state.mvcc.index import SHARDS, Shard
 
 # The object headers of a key and of its history, the allocator's rounding, and a place in the sorted list.
@@ -38,10 +37,10 @@ def estimate_bytes(shard: Shard) -> int:
 class Headroom:
     """Logs when the limit becomes too small, and when it is large enough again."""
 
-    def __init__(self, log: logging.Logger, *, limit_bytes: int | None, budget_bytes: int) -> None:
+    def __init__(self, log: logging.Logger, plan: MemoryPlan) -> None:
         self._log = log
-        self._limit_bytes = limit_bytes
-        self._plan = MemoryPlan(budget_bytes)
+        self._limit_bytes = plan.limit_bytes
+        self._plan = plan
         self._is_short = False
 
     def update(self, index_bytes: int) -> None:
@@ -57,17 +56,14 @@ class Headroom:
             log_info(self._log, ENOUGH, **figures)
 
 
-async def measure_index(server: Server, limit_bytes: int | None) -> None:
+async def measure_index(server: Server) -> None:
     """Run until cancelled."""
-    headroom = Headroom(server.log, limit_bytes=limit_bytes, budget_bytes=server.settings.budget_bytes)
-    server.metrics.memory_limit_bytes = limit_bytes or 0
-    reserve, catchup_factor = server.budget.reserve, server.settings.snapshot_catchup_entries / CATCHUP_ENTRIES_DEFAULT
-    plan = MemoryPlan(server.settings.budget_bytes, catchup_factor, limit_bytes)
-    reserve.limit_bytes = plan.reserve_bytes
+    reserve = server.budget.reserve
+    headroom = Headroom(server.log, reserve.plan)
+    server.metrics.memory_limit_bytes = reserve.plan.limit_bytes or 0
     sizes = [0] * SHARDS
     for number in itertools.cycle(range(SHARDS)):
         sizes[number] = estimate_bytes(server.store.index_shards[number])
-        server.metrics.key_index_bytes = sum(sizes)
-        reserve.index_bytes = plan.find_shortfall(sum(sizes))
+        server.metrics.key_index_bytes = reserve.index_bytes = sum(sizes)
         headroom.update(sum(sizes))
         await asyncio.sleep(SHARD_PAUSE_SECONDS)

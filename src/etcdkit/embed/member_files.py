@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable, Iterable
 
 from etcdkit.base.log import Duration, log_error, log_info, log_warn
-from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.embed.bootstrap_defrag import maybe_defragment
 from etcdkit.embed.settings.config import PEER_URL_DEFAULT, V2_NOT_YET, V2_SKIP_CHECK, Config
 from etcdkit.embed.settings.errors import StartError
@@ -29,7 +28,7 @@ def open_backend(config: Config, plan: Plan, log: logging.Logger, wake: Callable
         StoreFolder(plan.facts.data_dir.db, is_checked=True),
         batch_interval_seconds=config.batch_interval_seconds,
         batch_limit=config.batch_limit,
-        congested_bytes=MemoryPlan(config.budget_bytes).write_buffer_bytes,
+        congested_bytes=config.memory_plan.write_buffer_bytes,
         map_size=2 * max(config.quota_backend_bytes, 0) or MAP_BYTES,
         wake=wake,
     )

@@ -117,8 +117,8 @@ class Server:
         self.metrics = MetricsSource()
         self._core_wait = CoreWait(environment.loop.time, environment.waited_for_core)
         self.pauses = Pauses(self.metrics.pause_duration_seconds, self.log, environment.loop.time, self._core_wait)
-        self.budget = Budget(settings.budget_bytes, environment.loop.call_soon)
-        self.passwords = PasswordHasher(settings.bcrypt_cost, self.log)
+        self.budget = Budget(settings.memory_plan, environment.loop.call_soon)
+        self.passwords = PasswordHasher(settings.bcrypt_cost, self.log, self.budget.reserve)
         self._listener = ApiListener()
         self._conf_state = recovered.snapshot.conf_state
         self._leaderless_since: float | None = None
@@ -225,7 +225,7 @@ class Server:
             on_removed=lambda: self.end(MemberRemoved()),
             log=self.log,
         )
-        self.schedule = TaskSchedule(self.backend, self.settings.budget_bytes, self.budget.reserve)
+        self.schedule = TaskSchedule(self.backend, self.budget.reserve)
         self.snapshots = Snapshots(
             environment,
             self.settings,
@@ -239,6 +239,7 @@ class Server:
             network=self.peers.network,
             tasks=self.tasks,
             schedule=self.schedule,
+            reserve=self.budget.reserve,
             on_restored=self._on_restored,
         )
 

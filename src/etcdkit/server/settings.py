@@ -14,6 +14,7 @@ from typing import Final, TypeVar
 
 from etcdkit.base.behavior import AUTO, BEHAVIORS, V3_5, Behavior
 from etcdkit.base.memory_limit import BUDGET_BYTES_WITHOUT_LIMIT
+from etcdkit.base.memory_plan import MemoryPlan
 
 Number = TypeVar("Number", int, float)
 
@@ -48,6 +49,7 @@ class ServerSettings:
     quota_backend_bytes: int = 0
     reclaim_space_at_percent: int = 0
     memory_budget_bytes: int = 0  # A start replaces 0 by a share of the cgroup's limit.
+    memory_limit_bytes: int | None = None  # No flag: a start sets it to the cgroup's limit.
     max_request_bytes: int = 1_572_864
     priority_request: bool = False
     strict_reconfig_check: bool = True
@@ -106,6 +108,10 @@ class ServerSettings:
     @property
     def budget_bytes(self) -> int:
         return self.memory_budget_bytes or BUDGET_BYTES_WITHOUT_LIMIT
+
+    @property
+    def memory_plan(self) -> MemoryPlan:
+        return MemoryPlan(self.budget_bytes, self.entries_kept / CATCHUP_ENTRIES_DEFAULT, self.memory_limit_bytes)
 
     @property
     def request_bytes_max(self) -> int:

@@ -8,6 +8,7 @@ import pytest
 from etcdkit.base.memory_limit import default_budget_bytes
 from etcdkit.base.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
 from etcdkit.storage.backend.cache import VERSION_BYTES_MAX
+from etcdkit.transport.flow.pool import Reserve
 
 MIB = 1 << 20
 DOCS = Path(__file__).parents[3] / "docs"
@@ -32,7 +33,7 @@ def add_up(limit_mib, budget_bytes=0):
 def test_all_parts_together_fit_into_the_limit():
     assert VALUE_CACHE_BYTES == 2 * VERSION_BYTES_MAX
     for limit_mib in [*range(256, 4096, 7), 1 << 13, 1 << 16, 1 << 20]:
-        assert add_up(limit_mib)["sum"] <= limit_mib * MIB
+        assert add_up(limit_mib)["sum"] == limit_mib * MIB
 
 
 def test_a_larger_budget_takes_its_memory_from_the_reserve():
@@ -41,7 +42,9 @@ def test_a_larger_budget_takes_its_memory_from_the_reserve():
 
 @pytest.mark.parametrize(("limit_bytes", "expected_mib"), [(512 * MIB, 50), (542 * MIB, 20), (1 << 30, 0), (None, 0)])
 def test_the_key_index_takes_from_the_reserve_what_does_not_fit_beside_it(limit_bytes, expected_mib):
-    assert MemoryPlan(128 * MIB, limit_bytes=limit_bytes).find_shortfall(50 * MIB) == expected_mib * MIB
+    reserve = Reserve(MemoryPlan(128 * MIB, limit_bytes=limit_bytes))
+    reserve.index_bytes, reserve.follower_bytes = 40 * MIB, 10 * MIB
+    assert reserve.shortfall_bytes == expected_mib * MIB
 
 
 def test_the_manual_has_the_sum_of_all_parts():

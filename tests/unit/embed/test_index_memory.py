@@ -5,6 +5,7 @@ import tracemalloc
 
 import pytest
 
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.embed.index_memory import ENOUGH, TOO_LITTLE, Headroom, estimate_bytes
 from etcdkit.state.mvcc.index import Index
 from etcdkit.state.mvcc.key_history import PUT, pack_record
@@ -34,7 +35,7 @@ def test_the_estimate_is_near_what_python_allocates(keys, key_bytes, versions):
 def test_the_warning_begins_and_ends_once_for_each_growth(caplog, limit, expected):
     log = logging.Logger("")
     log.addHandler(caplog.handler)
-    headroom = Headroom(log, limit_bytes=limit, budget_bytes=128 * MIB)
+    headroom = Headroom(log, MemoryPlan(128 * MIB, limit_bytes=limit))
     logged = []
     for index_mib in [*range(400), *range(400, 0, -1)] * 2:
         headroom.update(index_mib * MIB)

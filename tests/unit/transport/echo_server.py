@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod, UnaryMethod
 from etcdkit.transport.http1.server import HttpServer
@@ -85,7 +86,7 @@ async def http_app(scope: Any, receive: Any, send: Any) -> None:
 
 async def serve(port: int) -> None:
     loop = asyncio.get_running_loop()
-    budget = Budget(36 << 20, loop.call_soon)
+    budget = Budget(MemoryPlan(36 << 20), loop.call_soon)
     budget.reserve.limit_bytes = 14 << 20
     server = GrpcServer(methods(), loop=loop, budget=budget)
     mux = Mux(loop=loop, http2=server, http1=HttpServer(http_app, loop=loop))

@@ -143,6 +143,7 @@ def test_an_announced_size_gets_no_grant(small):
 def test_an_upload_that_barely_moves_loses_its_grant_to_a_waiting_one(small, bytes_per_check, is_ended):
     begin_upload(small, 1)
     begin_upload(small, 3)
+    small.budget.reserve.limit_bytes = 0  # or one more would pass
     other = Pair(beside=small)
     call = other.unary(bytes(2_000_000))
     assert call.message is None
@@ -200,12 +201,12 @@ def test_responses_that_cannot_wait_are_bounded_over_all_connections():
 
     for call in handled:
         call.respond(bytes(MIB))
-    assert first.budget.responses.used_bytes == 39 * MIB  # just below the budget and the reserve
+    assert first.budget.responses.used_bytes == 43 * MIB  # just below the budget, the reserve and the overdraft
 
     for pair in pairs:
         pair.server.resume_writing()
         pair.exchange()
-    assert [call.error for call in calls] == [0] * 39 + [INTERNAL_ERROR] * 61
+    assert [call.error for call in calls] == [0] * 43 + [INTERNAL_ERROR] * 57
     assert all(pair.server.alive for pair in pairs) and not in_use(first.budget)
 
 

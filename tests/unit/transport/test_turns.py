@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, StreamMethod, UnaryMethod
 from etcdkit.transport.http2._nghttp2 import Endpoint, Session, monotonic
@@ -62,7 +63,7 @@ class Served:
     def __init__(self, method: UnaryMethod | StreamMethod) -> None:
         self.loop = Turns()
         self.wire = Wire()
-        self.budget = Budget(256 << 20, self.loop.call_soon)
+        self.budget = Budget(MemoryPlan(256 << 20), self.loop.call_soon)
         self.session = Session(
             Endpoint(self.loop, server=True, budget=self.budget, methods={PATH: method}, hooks=Hooks())
         )

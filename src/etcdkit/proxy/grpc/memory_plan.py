@@ -23,6 +23,10 @@ class ProxyPlan(MemoryPlan):
         return self.budget_bytes // 4
 
     @property
+    def overdraft_bytes(self) -> int:
+        return 0
+
+    @property
     def _own_parts(self) -> dict[str, int]:
         return {
             "the interpreter": FIXED_BYTES,

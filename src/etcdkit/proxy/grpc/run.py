@@ -115,7 +115,7 @@ class GrpcProxy:
         namespace = Namespace(settings.namespace.encode())
         limit_bytes = find_memory_limit()
         plan = ProxyPlan(default_budget_bytes(limit_bytes), limit_bytes=limit_bytes)
-        budget = Budget(plan.budget_bytes, self._loop.call_soon, plan)
+        budget = Budget(plan, self._loop.call_soon)
         cache = RangeCache(self._loop.time, plan.cache_bytes)
         forwarding = Forwarding(members, tasks)
         watch = WatchProxy(members, namespace, cache, tasks)

@@ -22,6 +22,7 @@ from typing import Final, TypeVar
 from etcdkit.base.errors import EtcdError, Stopped
 from etcdkit.base.log import log_warn
 from etcdkit.server.requests.password_queue import Caller, PasswordQueue
+from etcdkit.transport.flow.pool import Reserve
 
 COST_MIN: Final = 4
 COST_MAX: Final = 31
@@ -46,7 +47,7 @@ class PasswordTooLong(EtcdError):
 class PasswordHasher:
     """Computes and compares password hashes."""
 
-    def __init__(self, cost: int, log: logging.Logger) -> None:
+    def __init__(self, cost: int, log: logging.Logger, reserve: Reserve) -> None:
         if not COST_MIN <= cost <= COST_MAX:
             log_warn(
                 log,
@@ -60,7 +61,7 @@ class PasswordHasher:
         self._cost = cost
         self._log = log
         self._pool: ThreadPoolExecutor | None = None
-        self._queue = PasswordQueue()
+        self._queue = PasswordQueue(reserve)
         self._is_closed = False
         self._comparisons: dict[tuple[bytes, bytes], asyncio.Future[bool]] = {}  # by password and hash
 

@@ -13,6 +13,7 @@ from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import UNAVAILABLE, Canceled, RequestTooManyRequests
 from etcdkit.base.memory_plan import WAITING_LOGIN_BYTES
+from etcdkit.transport.flow.pool import Reserve
 
 # Many more than there are threads, because equal logins can share only a computation that is started.
 STARTED_MAX: Final = 128
@@ -59,7 +60,8 @@ class Turnstile:
 class PasswordQueue:
     """The requests of one member that wait for bcrypt."""
 
-    def __init__(self) -> None:
+    def __init__(self, reserve: Reserve) -> None:
+        self._reserve = reserve
         self._all = Turnstile(STARTED_MAX)
         # Its waiting requests and its computations keep a connection's turnstile alive.
         self._by_peer: WeakValueDictionary[str, Turnstile] = WeakValueDictionary()
@@ -67,10 +69,12 @@ class PasswordQueue:
     async def wait_turn(self, caller: Caller | None, password_bytes: int) -> None:
         """Wait until one computation may be added, in the same turn. Raise Canceled or RequestTooManyRequests."""
         own, size = self._turnstile_of(caller), REQUEST_BYTES + password_bytes
-        if own.waiting_bytes + size > WAITING_LOGIN_BYTES - self._all.waiting_bytes:  # so it leaves room for others
+        is_lent = self._reserve.is_exhausted and self._reserve.plan.overdraft_bytes > 0  # a burst uses their part
+        room_bytes = WAITING_LOGIN_BYTES // 8 if is_lent else WAITING_LOGIN_BYTES
+        if own.waiting_bytes + size > room_bytes - self._reserve.login_bytes:  # so it leaves room for others
             raise _refusal()
         own.waiting_bytes += size
-        self._all.waiting_bytes += size
+        self._reserve.login_bytes += size
         try:
             async with asyncio.timeout(UNKNOWN_CALLER_SECONDS_MAX if caller is None else None), own.front:
                 await own.wait_room()
@@ -80,7 +84,7 @@ class PasswordQueue:
             raise _refusal() from None
         finally:
             own.waiting_bytes -= size
-            self._all.waiting_bytes -= size
+            self._reserve.login_bytes -= size
         if caller is not None and caller.closed:
             raise Canceled
 

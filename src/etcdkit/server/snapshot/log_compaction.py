@@ -22,12 +22,11 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from etcdkit.base.log import log_warn
-from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.pb.raft_values import ConfState, Entry
 from etcdkit.raft.sizes import payload_size
 from etcdkit.raft.storage import MemoryStorage
-from etcdkit.server.settings import CATCHUP_ENTRIES_DEFAULT
 from etcdkit.server.snapshot.log_spill import LogSpill
+from etcdkit.transport.flow.pool import Reserve
 
 # The log is compacted after so many entries (upstream's memorySnapshotCount), or so many bytes.
 STEP_ENTRIES: Final = 100
@@ -57,7 +56,7 @@ class LogCompactor:
         spill: LogSpill,
         *,
         catchup_entries: int,
-        budget_bytes: int,
+        reserve: Reserve,
         follower_indexes: Callable[[], list[int]],
         is_log_needed: Callable[[int], bool],
         store_bytes: Callable[[], int],
@@ -71,10 +70,10 @@ class LogCompactor:
         """
         self._storage = storage
         self._catchup_entries = catchup_entries
-        plan = MemoryPlan(budget_bytes, catchup_factor=catchup_entries / CATCHUP_ENTRIES_DEFAULT)
-        self._catchup_bytes = plan.catchup_log_bytes
-        self._follower_bytes = plan.follower_log_bytes
-        self._transfer_bytes = plan.transfer_log_bytes
+        self._reserve = reserve
+        self._catchup_bytes = reserve.plan.catchup_log_bytes
+        self._follower_bytes = reserve.plan.follower_log_bytes
+        self._transfer_bytes = reserve.plan.transfer_log_bytes
         self._store_bytes = store_bytes
         self._spill = spill
         self._has_spilled = False
@@ -95,6 +94,9 @@ class LogCompactor:
         if self._is_step_complete:
             self._is_step_complete = False
             self._compact_step(applied_index, conf_state)
+            self._report_memory()
+        elif self._reserve.follower_bytes:  # a snapshot can shorten the log, too
+            self._report_memory()
         if self._has_spilled:
             self._spill.release()
         if self._dropped:
@@ -152,6 +154,10 @@ class LogCompactor:
         self._maybe_compact(min(needed, default=index))
         if not self._spill.has_failed:
             self._spill_excess()
+
+    def _report_memory(self) -> None:
+        first = self._marks[self._find_mark(self._storage.spilled_index())]
+        self._reserve.follower_bytes = max(self.total_bytes - first.total_bytes - self._catchup_bytes, 0)
 
     def _kept_bytes_max(self) -> int:
         if self._spill.has_failed:

@@ -32,6 +32,7 @@ from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.transport.flow.pool import Reserve
 from etcdkit.transport.peer import PeerNetwork
 
 _ABOVE_ALL_INDEXES: Final = 1 << 64
@@ -55,6 +56,7 @@ class Snapshots:
         network: PeerNetwork,
         tasks: TaskOwner,
         schedule: TaskSchedule,
+        reserve: Reserve,
         on_restored: Callable[[], None],
     ) -> None:
         """`on_restored` is called after a snapshot of the leader replaced the state."""
@@ -78,7 +80,7 @@ class Snapshots:
         self._spill = LogSpill(
             raft_storage, environment.disk, lambda: Path(recovered.snapshotter.directory), environment.log
         )
-        self._log_compactor = self._make_compactor(environment, settings, backend, raft_storage, raft_loop)
+        self._log_compactor = self._make_compactor(environment, reserve, backend, raft_storage, raft_loop)
         self._creator = _make_creator(
             environment, settings, recovered, backend, state, raft, raft_loop, self._log_compactor
         )
@@ -101,7 +103,7 @@ class Snapshots:
     def _make_compactor(
         self,
         environment: Environment,
-        settings: ServerSettings,
+        reserve: Reserve,
         backend: ServerBackend,
         raft_storage: MemoryStorage,
         raft_loop: RaftLoop,
@@ -109,8 +111,8 @@ class Snapshots:
         return LogCompactor(
             raft_storage,
             self._spill,
-            catchup_entries=settings.entries_kept,
-            budget_bytes=settings.budget_bytes,
+            catchup_entries=self._catchup_entries,
+            reserve=reserve,
             follower_indexes=self._sender.follower_indexes,
             is_log_needed=self._sender.is_log_needed,
             store_bytes=backend.size_bytes,

@@ -11,8 +11,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, nullcontext
 from typing import Final
 
-from etcdkit.base.memory_limit import BUDGET_BYTES_WITHOUT_LIMIT
-from etcdkit.base.memory_plan import CHILD_BYTES, MemoryPlan
+from etcdkit.base.memory_plan import CHILD_BYTES
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, EXCLUSIVE, MAP_READERS, Task
 from etcdkit.transport.flow.pool import Reserve
@@ -23,15 +22,11 @@ MAP_POLL_SECONDS: Final = 0.02
 class TaskSchedule:
     """A task runs inside `async with schedule.admit(task)`."""
 
-    def __init__(
-        self, backend: ServerBackend, budget_bytes: int = BUDGET_BYTES_WITHOUT_LIMIT, reserve: Reserve | None = None
-    ) -> None:
-        plan = MemoryPlan(budget_bytes)
-        self._reserve = reserve or Reserve(budget_bytes, plan.reserve_bytes)
-        self._downloads = 0
+    def __init__(self, backend: ServerBackend, reserve: Reserve) -> None:
+        self._reserve = reserve
         self._backend = backend
         self._slots = {task: asyncio.Semaphore(AT_ONCE_MAX[task]) for task in Task}
-        self._slots[Task.CLIENT_SNAPSHOT] = asyncio.Semaphore(plan.client_snapshots)
+        self._slots[Task.CLIENT_SNAPSHOT] = asyncio.Semaphore(reserve.plan.client_snapshots)
         self._exclusive = asyncio.Lock()
         self._counts: Counter[Task] = Counter()
 
@@ -51,21 +46,16 @@ class TaskSchedule:
             async with self._slots[task], self._exclusive if task in EXCLUSIVE else nullcontext():
                 while self._must_wait(task):
                     await asyncio.sleep(MAP_POLL_SECONDS)
-                self._count_download(task, 1)
+                child_bytes = CHILD_BYTES if task == Task.CLIENT_SNAPSHOT else 0
+                self._reserve.child_bytes += child_bytes
                 try:
                     yield
                 finally:
-                    self._count_download(task, -1)
+                    self._reserve.child_bytes -= child_bytes
         finally:
             self._counts[task] -= 1
 
     def _must_wait(self, task: Task) -> bool:
-        if task == Task.CLIENT_SNAPSHOT and self._downloads and self._reserve.is_exhausted:
+        if task == Task.CLIENT_SNAPSHOT and self._reserve.child_bytes and self._reserve.is_exhausted:
             return True
         return task in MAP_READERS and self._backend.is_map_waiting
-
-    def _count_download(self, task: Task, change: int) -> None:
-        """The memory plan has room for one child process. Further ones take theirs from the reserve."""
-        if task == Task.CLIENT_SNAPSHOT:
-            self._downloads += change
-            self._reserve.child_bytes = max(self._downloads - 1, 0) * CHILD_BYTES

@@ -38,14 +38,13 @@ def _needs_no_user(headers: Headers) -> bool:
 class Budget:
     """The pools of one member or proxy."""
 
-    def __init__(self, total_bytes: int, call_soon: CallSoon, plan: MemoryPlan | None = None) -> None:
-        plan = plan or MemoryPlan(total_bytes)
-        shares, reserve = plan.pool_bytes, Reserve(total_bytes, plan.reserve_bytes)
+    def __init__(self, plan: MemoryPlan, call_soon: CallSoon) -> None:
+        shares, reserve = plan.pool_bytes, Reserve(plan)
 
         def make_pool(kind: str, minimum_bytes: int, borrows: bool) -> Pool:
             return Pool(kind, shares[kind], reserve, call_soon, minimum_bytes=minimum_bytes, borrows=borrows)
 
-        self.total_bytes: Final = total_bytes
+        self.total_bytes: Final = plan.budget_bytes
         self.reserve: Final = reserve
         self.calls: Final = make_pool("calls", MINIMUM_BYTES, borrows=False)
         self.uploads: Final = make_pool("uploads", MINIMUM_BYTES, borrows=True)

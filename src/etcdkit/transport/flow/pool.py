@@ -10,8 +10,8 @@ A claim is granted if one of these holds:
   1. It fits into the open room. So none waits for a slow client while the member has memory to spare.
   2. It is small: the account stays within a minimum, or the claim leaves twice its size of the headroom free.
   3. Its client has been prompt, and no other client uses this rule. Size cannot tell it from slow ones of its kind.
-  4. It may have any size: at most half of the pool is in use, or others have overtaken it for long. One
-     connection that floods the pool does not count, if the member can afford that.
+  4. It may have any size: at most half of the pool is in use. Or the member can afford it, and either half of the
+     headroom is free, or others have overtaken it for long.
 
 What does not fit of one message is the pool's excess. It takes no headroom, so a huge response stops no small one.
 
@@ -25,6 +25,8 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable
 from typing import Final
+
+from etcdkit.base.memory_plan import CHILD_BYTES, STANDBY_BYTES, MemoryPlan
 
 # Rule 4 applies once others have got so many times the size of the claim.
 OVERTAKEN_TIMES: Final = 16
@@ -41,29 +43,46 @@ def _ignore_grant() -> None:
 class Reserve:
     """The memory beyond the pools' shares: for slow clients, data that cannot wait, and snapshot processes."""
 
-    def __init__(self, budget_bytes: int, limit_bytes: int) -> None:
-        self.budget_bytes: Final = budget_bytes
-        self.limit_bytes = limit_bytes
-        self.child_bytes = 0  # of snapshot processes
-        self.index_bytes = 0  # They are not lent. But they never go away, so no call is ended for them.
+    def __init__(self, plan: MemoryPlan) -> None:
+        self.plan: Final = plan
+        self.limit_bytes = plan.reserve_bytes
         self.pools: Final[list[Pool]] = []  # each adds itself
-        self._margin_bytes: Final = budget_bytes // 8  # stays free for small claims
+        # What is in use outside the pools. Its owners report it.
+        self.child_bytes = 0
+        self.login_bytes = 0
+        self.index_bytes = 0
+        self.follower_bytes = 0
+        self._index_bytes_max: Final = plan.index_bytes
+        self._overdraft_bytes: Final = plan.overdraft_bytes
+        self._margin_bytes: Final = plan.budget_bytes // 8  # stays free for small claims
+
+    @property
+    def shortfall_bytes(self) -> int:
+        """What has outgrown the key index's part. It is not lent. But ending calls would not free it."""
+        return max(self.index_bytes + self.follower_bytes - self._index_bytes_max, 0)
+
+    @property
+    def _usable_bytes(self) -> int:
+        """The plan has room for one child process. Further ones take theirs from here."""
+        return self.limit_bytes - max(self.child_bytes - CHILD_BYTES, 0)
 
     @property
     def spare_bytes(self) -> int:
         """What is left if all pools fill their shares. It may be negative."""
-        size = self.limit_bytes - self._margin_bytes - self.child_bytes - self.index_bytes
+        size = self._usable_bytes - self._margin_bytes - self.shortfall_bytes
         for pool in self.pools:
             size -= pool.debt_bytes
         return size
 
     @property
     def free_bytes(self) -> int:
-        """What is left now, with the unused parts of the shares."""
-        size = self.budget_bytes + max(self.limit_bytes - self.child_bytes, self._margin_bytes)
+        """What is left now, with the unused parts of the shares, and the overdraft."""
+        size = self.plan.budget_bytes + max(self._usable_bytes, self._margin_bytes)
+        standby_bytes = STANDBY_BYTES - self.login_bytes - min(self.child_bytes, CHILD_BYTES) - self.shortfall_bytes
         for pool in self.pools:
             size -= pool.used_bytes - pool.excess_bytes
-        return size
+            standby_bytes -= pool.excess_bytes
+        return size + min(max(standby_bytes, 0), self._overdraft_bytes)
 
     @property
     def is_exhausted(self) -> bool:
@@ -104,7 +123,6 @@ class Pool:
         self._excess_holder = self._shared
         self._held_before_bytes = 0  # by that account: what it holds above this is the rest of its message
         self._prompt_holder: Account | None = None  # uses rule 3, until it holds nothing
-        self._flooder: Account | None = None  # the last that waited for more while it held half of the pool
         reserve.pools.append(self)
 
     @property
@@ -116,7 +134,7 @@ class Pool:
     def is_exhausted(self) -> bool:
         """Whether bytes that could not wait have taken all that they may."""
         overdrawn_bytes = self.used_bytes - self.excess_bytes - self.limit_bytes - self.borrowed_bytes
-        if not self._borrows and overdrawn_bytes > self._reserve.budget_bytes:
+        if not self._borrows and overdrawn_bytes > self._reserve.plan.budget_bytes:
             return True  # the memory of calls is only estimated, so they must not come close to the limit
         return overdrawn_bytes > 0 and self._reserve.is_exhausted
 
@@ -129,6 +147,10 @@ class Pool:
     def open_bytes(self) -> int:
         """What is left of the open room; negative if more is in use."""
         return self.limit_bytes // 2 + self._find_credit() - self.used_bytes
+
+    @property
+    def _excess_message_bytes(self) -> int:
+        return max(self._excess_holder.used_bytes - self._held_before_bytes, 0)
 
     def _find_credit(self) -> int:
         """Return how much the pool may borrow in all. It leaves a third for a flood of another kind."""
@@ -147,15 +169,16 @@ class Pool:
             return 3 * size <= self._reserve.free_bytes and self._is_small(account, size)
         if not self.is_tight or size <= self.open_bytes:
             return True
-        return self._is_small(account, size) or self._passes_flooder(account, size)
+        return self._is_small(account, size) or self._passes_flood(account, size)
 
-    def _passes_flooder(self, account: Account, size: int) -> bool:
+    def _passes_flood(self, account: Account, size: int) -> bool:
         """A flood takes back each byte that it releases, so room for a larger claim would never add up."""
-        flooder = self._flooder
-        if flooder is None or account.used_bytes or (self.excess_bytes and account is not self._excess_holder):
+        quarter_bytes = self.limit_bytes // 4
+        if not self._borrows or self.open_bytes < -quarter_bytes or (account.used_bytes and size < quarter_bytes):
             return False
-        is_affordable = size + self.excess_bytes <= self._reserve.free_bytes - self._reserve.index_bytes
-        return is_affordable and 2 * (self.used_bytes - flooder.used_bytes) <= self.limit_bytes
+        if self.excess_bytes and size < 2 * self._excess_message_bytes:
+            return False  # a flood of equal claims must leave the headroom alone
+        return 2 * size <= self._reserve.free_bytes - self._reserve.shortfall_bytes
 
     def _is_small(self, account: Account, size: int) -> bool:
         """What the connection may hold of the headroom counts twice, so it leaves as much to others."""
@@ -210,8 +233,7 @@ class Pool:
         taken_before = self.borrowed_bytes + self.excess_bytes
         above_half_bytes = max(self.used_bytes - self.limit_bytes // 2, 0)
         self.borrowed_bytes = min(self.borrowed_bytes, above_half_bytes)
-        rest_bytes = max(self._excess_holder.used_bytes - self._held_before_bytes, 0)
-        self.excess_bytes = min(self.excess_bytes, rest_bytes, above_half_bytes - self.borrowed_bytes)
+        self.excess_bytes = min(self.excess_bytes, self._excess_message_bytes, above_half_bytes - self.borrowed_bytes)
         if self._prompt_holder is not None and not self._prompt_holder.used_bytes:
             self._prompt_holder = None
         if self.borrowed_bytes + self.excess_bytes < taken_before:
@@ -275,8 +297,6 @@ class Pool:
         self.waiting_count += 1
         self.waiting_bytes += claim.size
         self.waited_total += 1
-        if self._borrows and 2 * claim.account.used_bytes > self.limit_bytes:
-            self._flooder = claim.account
 
     def withdraw(self, claim: Claim) -> None:
         self._dequeue(claim)

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE, Stopped
 from etcdkit.base.log import log_warn
 from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc.compression import TooLarge, deflate, inflate
 from etcdkit.transport.grpc.refusals import refusal, too_large
@@ -75,7 +76,7 @@ class GrpcServer:
     ) -> None:
         self.methods = methods
         self.limits = limits or ServerLimits()
-        self.budget = budget or Budget(default_budget_bytes(find_memory_limit()), loop.call_soon)
+        self.budget = budget or Budget(MemoryPlan(default_budget_bytes(find_memory_limit())), loop.call_soon)
         self._loop = loop
         self._log = log
         self._services = {path[1:].rpartition(b"/")[0].decode() for path in methods}

@@ -15,6 +15,7 @@ from etcdkit.api.v3.watch import MALFORMED_TEXT, WatchApi
 from etcdkit.api.v3.watch_call import WatchCall
 from etcdkit.api.v3.watch_lane import PARTS_MAX
 from etcdkit.base.errors import EtcdError, NoLeader
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.watch.unsynced import MOMENT_TICKS
@@ -76,7 +77,7 @@ class Server:
         self.store = Store(self.backend)
         self.store.restore()
         self.turns = Turns()
-        self.budget = Budget(16 * MIB, self.turns.call_soon)
+        self.budget = Budget(MemoryPlan(16 * MIB), self.turns.call_soon)
         self.watches = WatchableStore(
             self.store,
             cluster_id=1,

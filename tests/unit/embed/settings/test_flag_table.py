@@ -37,7 +37,8 @@ def test_the_default_of_a_flag_is_the_default_of_its_setting(flag: ServerFlag) -
 
 
 def test_every_setting_has_a_flag_or_a_gate() -> None:
-    settings = {field.name for field in dataclasses.fields(Config)} - {"is_enable_v2_given", "is_v2_deprecation_given"}
+    derived = {"is_enable_v2_given", "is_v2_deprecation_given", "memory_limit_bytes"}
+    settings = {field.name for field in dataclasses.fields(Config)} - derived
     settings -= {flag.config_field for flag in FILE_ONLY.values()}
 
     assert settings == {flag.config_field for flag in setting_flags()} | {gate.field for gate in GATES.values()}

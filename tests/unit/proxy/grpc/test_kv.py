@@ -10,6 +10,7 @@ import pytest
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import INTERNAL
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.client.rpc import request as build
 from etcdkit.client.rpc.method import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RANGE, KV_TXN
 from etcdkit.pb import kv_pb2 as kv
@@ -55,7 +56,10 @@ def test_reads_that_wait_for_a_member_hold_no_memory():
     async def scenario():
         held = []
         async with scripted_member() as member, open_members(member.address) as (members, tasks):
-            forwarding, budget = Forwarding(members, tasks), Budget(128 * MIB, asyncio.get_running_loop().call_soon)
+            forwarding, budget = (
+                Forwarding(members, tasks),
+                Budget(MemoryPlan(128 * MIB), asyncio.get_running_loop().call_soon),
+            )
             method = forwarding.answering(KvProxy(forwarding, Namespace(b""), RangeCache(lambda: 0.0)).range)
             member.answers[KV_RANGE.path] = lambda message: held.append(bool(in_use(budget))) or b"small"
             request = build.range_request(b"a", prefix=True).SerializeToString()
@@ -84,7 +88,10 @@ def test_slow_clients_delay_only_lists_that_are_large(implementation, monkeypatc
     async def scenario():
         limits = replace(LIMITS, answer_bytes_max=4 * MIB)
         async with scripted_member() as member, open_members(member.address, limits=limits) as (members, tasks):
-            forwarding, budget = Forwarding(members, tasks), Budget(64 * MIB, asyncio.get_running_loop().call_soon)
+            forwarding, budget = (
+                Forwarding(members, tasks),
+                Budget(MemoryPlan(64 * MIB), asyncio.get_running_loop().call_soon),
+            )
             method = forwarding.answering(KvProxy(forwarding, Namespace(b""), RangeCache(lambda: 0.0)).range)
             member.answers[KV_RANGE.path] = lambda message: bytes(sizes.pop(0) if b"large" in message else 10)
 

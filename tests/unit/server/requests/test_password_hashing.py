@@ -12,14 +12,17 @@ import pytest
 
 from etcdkit.base.errors import UNAVAILABLE, Canceled, RequestTooManyRequests
 from etcdkit.base.log import silent_logger
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.requests import password_hashing as module
 from etcdkit.server.requests import password_queue
 from etcdkit.server.requests.password_hashing import PasswordHasher, PasswordTooLong
+from etcdkit.transport.flow.pool import Reserve
+from tests.unit.transport.flow.by_hand import ByHand
 
 
-def run(work: Callable[[PasswordHasher], Awaitable[Any]], cost: int = 4) -> Any:
+def run(work: Callable[[PasswordHasher], Awaitable[Any]], cost: int = 4, reserve: Reserve | None = None) -> Any:
     async def scenario() -> Any:
-        passwords = PasswordHasher(cost, silent_logger())
+        passwords = PasswordHasher(cost, silent_logger(), reserve or Reserve(MemoryPlan(64 << 20)))
         try:
             return await work(passwords)
         finally:
@@ -89,7 +92,7 @@ def test_closing_waits_for_no_thread(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "_hash", hash_slowly)
 
     async def scenario() -> None:
-        passwords = PasswordHasher(4, silent_logger())
+        passwords = PasswordHasher(4, silent_logger(), Reserve(MemoryPlan(64 << 20)))
         hashing = asyncio.ensure_future(passwords.hash(b"secret"))
         await asyncio.to_thread(has_begun.wait)
         passwords.close()
@@ -173,6 +176,21 @@ def test_logins_of_a_client_that_left_are_dropped(compared):
 
     assert run(work)[-1] == Canceled()
     assert len(compared) == password_queue.STARTED_PER_CONNECTION_MAX
+
+
+def test_fewer_logins_wait_while_a_burst_uses_their_memory(compared, monkeypatch):
+    monkeypatch.setattr(password_queue, "WAITING_LOGIN_BYTES", 80 * password_queue.REQUEST_BYTES)
+    budget = ByHand(64 << 20, 256 << 20).budget
+
+    async def is_any_refused(passwords):
+        results = await asyncio.gather(*(log_in(passwords, n, "flood") for n in range(30)), return_exceptions=True)
+        return any(isinstance(result, RequestTooManyRequests) for result in results)
+
+    burst = budget.common.responses
+    burst.add(170 << 20)
+    assert run(is_any_refused, reserve=budget.reserve)
+    burst.add(-20 << 20)
+    assert not run(is_any_refused, reserve=budget.reserve) and not budget.reserve.login_bytes
 
 
 def test_a_full_queue_refuses_only_the_flood_and_lets_it_retry(compared, monkeypatch):

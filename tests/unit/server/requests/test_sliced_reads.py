@@ -8,6 +8,7 @@ from collections.abc import Callable, Generator
 import pytest
 
 from etcdkit.base.errors import Canceled, Compacted
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.requests.sliced_reads import (
     CANCELLED_AT_ONCE_MAX,
     READS_AT_ONCE_MAX,
@@ -30,7 +31,7 @@ class Turns:
         self.delivered: list[tuple[int, Result]] = []
         self.slices: list[int] = []
         self.gone: set[int] = set()
-        self.budget = Budget(128 * MIB, self.waiting.append)
+        self.budget = Budget(MemoryPlan(128 * MIB), self.waiting.append)
         self.counters = Counters()
         self.reads = SlicedReads(
             lambda kind, step: self.waiting.append(step),

@@ -10,8 +10,10 @@ from etcdkit.base.log import silent_logger
 from etcdkit.pb.raft_values import ConfState, Entry, Snapshot
 from etcdkit.raft.errors import LogCompacted
 from etcdkit.raft.storage import MemoryStorage
+from etcdkit.server.settings import ServerSettings
 from etcdkit.server.snapshot.log_compaction import LogCompactor
 from etcdkit.server.snapshot.log_spill import LogSpill
+from etcdkit.transport.flow.pool import Reserve
 
 MIB = 1 << 20
 LARGE = bytes(MIB)  # all entries share it
@@ -27,11 +29,14 @@ class Log:
         self.term = 1
         self.spill = LogSpill(self.storage, self, lambda: folder, silent_logger())
         self.turns_wanted = 0
+        self.reserve = Reserve(
+            ServerSettings(memory_budget_bytes=budget_mib * MIB, snapshot_catchup_entries=catchup_entries).memory_plan
+        )
         self.compactor = LogCompactor(
             self.storage,
             self.spill,
             catchup_entries=catchup_entries,
-            budget_bytes=budget_mib * MIB,
+            reserve=self.reserve,
             log=silent_logger(),
             follower_indexes=lambda: self.followers,
             is_log_needed=lambda index: self.is_sending,
@@ -208,9 +213,10 @@ def test_without_room_on_the_disk_fewer_entries_stay_in_memory(small, monkeypatc
     small.is_sending, small.followers = is_sending, [0]
     small.apply(kept_mib, LARGE)
     assert (len(small), small.disk_mib()) == (kept_mib, 0)
+    assert small.reserve.follower_bytes // MIB == kept_mib - 2
     small.apply(2, LARGE)
 
-    assert len(small) <= 4
+    assert len(small) <= 4 and small.reserve.follower_bytes == 0
 
 
 def test_the_files_leave_room_for_a_defragmentation_and_the_disk_is_tried_again(small, monkeypatch):

@@ -12,12 +12,14 @@ import pytest
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.log import silent_logger
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.mvcc.store import Store
+from etcdkit.transport.flow.pool import Reserve
 from tests.unit.event_loop import run, until
 from tests.unit.state.mvcc.store_on_disk import open_store
 
@@ -31,7 +33,7 @@ class Fixture:
             loop=asyncio.get_running_loop(),
             store=store,
             backend=store.backend,
-            schedule=TaskSchedule(store.backend),
+            schedule=TaskSchedule(store.backend, Reserve(MemoryPlan(1 << 30))),
             quota_bytes=0,
             batch=2,
             pause_seconds=0.0,

@@ -8,17 +8,19 @@ from types import SimpleNamespace
 
 import pytest
 
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.storage import maintenance_rules
 from etcdkit.storage.backend import deletion_budget
 from etcdkit.storage.maintenance_rules import Task, compaction_leaves_max
+from etcdkit.transport.flow.pool import Reserve
 from tests.unit.event_loop import run, until
 from tests.unit.server.upkeep.aged_member import MIB, aged_member, compact, request_compaction
 from tests.unit.transport.flow.by_hand import ByHand
 
 
 def test_only_these_pairs_wait_for_each_other():
-    schedule, waited = TaskSchedule(SimpleNamespace(is_map_waiting=False)), set()
+    schedule, waited = TaskSchedule(SimpleNamespace(is_map_waiting=False), Reserve(MemoryPlan(1 << 30))), set()
 
     async def enter(task):
         async with schedule.admit(task):
@@ -41,7 +43,7 @@ def test_only_these_pairs_wait_for_each_other():
 
 @pytest.mark.parametrize(("budget_mib", "at_once"), [(16, 2), (64, 2), (96, 3), (128, 4), (1024, 4)])
 def test_a_small_budget_allows_fewer_snapshots_for_clients(budget_mib, at_once):
-    schedule, running = TaskSchedule(None, budget_mib << 20), []
+    schedule, running = TaskSchedule(None, Reserve(MemoryPlan(budget_mib << 20))), []
 
     async def send():
         async with schedule.admit(Task.CLIENT_SNAPSHOT):
@@ -59,20 +61,20 @@ def test_a_small_budget_allows_fewer_snapshots_for_clients(budget_mib, at_once):
 
 def test_a_second_snapshot_takes_its_memory_from_the_reserve():
     budget = ByHand(128 * MIB).budget
-    schedule = TaskSchedule(None, budget.total_bytes, budget.reserve)
+    schedule = TaskSchedule(None, budget.reserve)
 
     async def send():
         async with schedule.admit(Task.CLIENT_SNAPSHOT):
             return budget.reserve.child_bytes
 
     async def scenario():
-        budget.common.responses.add(310 * MIB)
+        budget.common.responses.add(340 * MIB)
         async with schedule.admit(Task.CLIENT_SNAPSHOT):
             second = asyncio.ensure_future(send())
             await asyncio.sleep(0)
             assert not second.done()
-            budget.common.responses.add(-310 * MIB)
-            assert await second == 32 * MIB and budget.reserve.child_bytes == 0
+            budget.common.responses.add(-340 * MIB)
+            assert await second == 64 * MIB and budget.reserve.child_bytes == 0
 
     run(scenario())
 

@@ -1,14 +1,15 @@
 """A budget whose turns the test runs."""
 
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 
 KIB, MIB = 1 << 10, 1 << 20
 
 
 class ByHand:
-    def __init__(self, total_bytes=1024 * MIB):
+    def __init__(self, total_bytes=1024 * MIB, limit_bytes=None):
         self.due = []
-        self.budget = Budget(total_bytes, self.due.append)
+        self.budget = Budget(MemoryPlan(total_bytes, limit_bytes=limit_bytes), self.due.append)
 
     def serve(self):
         """Return whether anything was due."""

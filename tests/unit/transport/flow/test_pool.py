@@ -13,7 +13,7 @@ from tests.unit.transport.flow.by_hand import KIB, MIB, ByHand, fill, in_use
 @pytest.fixture
 def hand():
     """Its pool of lists has 40 MiB, and may borrow 117 more."""
-    return ByHand(128 * MIB)
+    return ByHand(128 * MIB, 512 * MIB)
 
 
 def lists(hand, peer="10.0.0.1:1"):
@@ -41,8 +41,8 @@ def flood(hand, kind, size, connections=1000):
 
 
 def test_nothing_waits_for_slow_clients_while_the_reserve_has_room(hand):
-    claims = [lists(hand).claim(40 * MIB, list) for _ in range(4)]
-    assert [claim.is_granted for claim in claims] == [True, True, True, False]
+    claims = [lists(hand).claim(40 * MIB, list) for _ in range(5)]
+    assert [claim.is_granted for claim in claims] == [True, True, True, True, False]
 
 
 @pytest.mark.parametrize("size", [100 * KIB, MIB, 5 * MIB, 20 * MIB])
@@ -73,6 +73,28 @@ def test_large_claims_pass_the_flood_of_one_connection_one_at_a_time_if_they_fit
     hand.serve()
 
     assert second.is_granted
+
+
+@pytest.mark.parametrize("connections", [1, 3, 50])
+def test_a_large_claim_passes_a_flood_of_pages_also_on_their_connection(hand, connections):
+    accounts = flood(hand, "lists", 7 * MIB, connections)
+    assert lists(hand).allows(6 * MIB), "the pages have left the headroom alone"
+    assert accounts[0].try_claim(30 * MIB)
+
+
+@pytest.mark.parametrize(
+    ("limit_mib", "use", "expected_mib"),
+    [(256, "", 168), (384, "", 252), (512, "", 336), (256, "login", 136), (256, "child", 136), (256, "index", 136)],
+)
+def test_responses_that_cannot_wait_use_the_parts_that_are_idle(limit_mib, use, expected_mib):
+    budget = ByHand(limit_mib * MIB // 4, limit_mib * MIB).budget
+    if use:
+        setattr(budget.reserve, f"{use}_bytes", 32 * MIB)
+    account = budget.common.responses
+    account.add(expected_mib * MIB)
+    assert not account.pool.maybe_shed(account, MIB)
+    account.add(MIB)
+    assert account.pool.maybe_shed(account, MIB)
 
 
 def test_floods_of_all_kinds_share_the_reserve_and_return_it(hand):
@@ -106,7 +128,7 @@ def test_the_conflicts_of_an_api_server_fit_and_then_only_small_claims(hand):
     while not account.pool.maybe_shed(account, size):
         account.add(size)
 
-    assert 200 * size <= account.used_bytes <= 320 * MIB
+    assert 200 * size <= account.used_bytes <= 352 * MIB
     assert [bool(lists(hand).try_claim(mib * MIB)) for mib in (3, 3, 10)] == [True, True, False]
 
     prompt = hand.budget.open_accounts("").responses
@@ -157,7 +179,7 @@ def test_a_small_claim_does_not_wait_for_all_large_ones_of_its_connection(hand):
 
 
 def test_endless_smaller_claims_do_not_starve_a_large_one(hand):
-    running = [lists(hand).try_claim(MIB) for _ in range(140)]
+    running = [lists(hand).try_claim(MIB) for _ in range(150)]
     large = lists(hand).claim(30 * MIB, list)
 
     for _ in range(30 * OVERTAKEN_TIMES):
