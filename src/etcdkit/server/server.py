@@ -549,7 +549,7 @@ class Server:
         now = self.environment.loop.time()
         self.service.expire(now)
         self.reads.expire(now)
-        self.watches.tick(now)
+        self.watches.tick(now, self.quota.is_mostly_used())
         self._listener.tick(now)
         self._end_leaderless(now)
         self.upkeep.tick(now)

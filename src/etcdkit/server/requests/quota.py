@@ -39,6 +39,10 @@ class Quota:
             return UNLIMITED_BYTES
         return max(0, (self.limit_bytes - NEAR_BYTES - self._backend.size_bytes()) // COST_PER_BYTE_MAX)
 
+    def is_mostly_used(self) -> bool:
+        """Return whether three quarters are in use. Without a quota, the default counts: the disk has a limit, too."""
+        return 4 * self._backend.size_in_use_bytes() > 3 * (self.limit_bytes or QUOTA_BYTES_DEFAULT)
+
     def has_room_for(self, kind: int, request: Any, request_id: int, pending: Container[int]) -> bool:
         """Return whether the database stays below the quota with this request.
 

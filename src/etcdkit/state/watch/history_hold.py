@@ -6,11 +6,13 @@ etcd has made all events of such a watcher before the compaction, so it does not
     compaction at R  ->  wait while a watcher needs R or less  ->  the hold moves to R  ->  those below are canceled
 
 The wait has limits, so that no client keeps the store from shrinking. A stream's wait for memory does not count, unless
-its own client is slow. A stream whose time is over loses its hold alone, and so leaves the memory to the others.
+its own client is slow, or the store nears its quota: clients that barely read can hold the memory for hours. A stream
+whose time is over loses its hold alone, and so leaves the memory to the others.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final
 
@@ -22,8 +24,6 @@ from etcdkit.state.watch.watcher import UNSYNCED, Stream
 BLOCKED_SECONDS_MAX: Final = 2.0
 # The wait for one stream: enough for several passes over a revision of a million events.
 WAIT_SECONDS_MAX: Final = 60.0
-# With waits for memory. Clients that barely read can hold it for hours, and the store would reach its quota.
-TOTAL_SECONDS_MAX: Final = 600.0
 
 
 class HistoryHold:
@@ -33,7 +33,7 @@ class HistoryHold:
         self._source = source
         self._target: int | None = None  # the compaction that waits
         self._ticked_at: float | None = None  # during this wait
-        self._paused_seconds: dict[int, float] = {}  # by stream id
+        self._paused_seconds: defaultdict[int, float] = defaultdict(float)  # by stream id
         self._waited_seconds = self._blocked_seconds = 0.0
 
     def begin(self) -> None:
@@ -52,7 +52,7 @@ class HistoryHold:
             if not self._find_behind(streams, self._target):
                 self._move_to(self._target)
 
-    def tick(self, now: float, streams: Iterable[Stream]) -> None:
+    def tick(self, now: float, streams: Iterable[Stream], is_quota_near: bool) -> None:
         """End the wait if no watcher is behind, or if it has taken too long."""
         if self._target is not None:
             behind = self._find_behind(streams, self._target)
@@ -62,22 +62,15 @@ class HistoryHold:
             if all(stream.is_blocked for stream in behind):
                 self._blocked_seconds += seconds
             for stream in behind:
-                if self._count_own_seconds(stream, seconds) >= WAIT_SECONDS_MAX:
+                if stream.is_paused and not stream.is_blocked:
+                    self._paused_seconds[stream.stream_id] += seconds
+                excused = 0.0 if stream.has_slow_client or is_quota_near else self._paused_seconds[stream.stream_id]
+                if self._waited_seconds - excused >= WAIT_SECONDS_MAX:
                     stream.lost_below = self._target
-            is_over = self._blocked_seconds >= BLOCKED_SECONDS_MAX or self._waited_seconds >= TOTAL_SECONDS_MAX
+            is_over = self._blocked_seconds >= BLOCKED_SECONDS_MAX
             if is_over or all(stream.lost_below == self._target for stream in behind):
                 self._move_to(self._target)
         self.on_compaction(streams)
-
-    def _count_own_seconds(self, stream: Stream, tick_seconds: float) -> float:
-        """Return how much of the wait counts against the stream."""
-        if stream.has_slow_client:
-            return self._waited_seconds
-        paused_seconds = self._paused_seconds.get(stream.stream_id, 0.0)
-        if stream.is_paused and not stream.is_blocked:
-            paused_seconds += tick_seconds
-            self._paused_seconds[stream.stream_id] = paused_seconds
-        return self._waited_seconds - paused_seconds
 
     def _move_to(self, revision: int) -> None:
         self._paused_seconds.clear()

@@ -313,11 +313,11 @@ class WatchableStore:
         """Let the store remove compacted revisions at once, unless watchers still need them."""
         self._hold.on_compaction(self._streams.values())
 
-    def tick(self, now: float) -> None:
+    def tick(self, now: float, is_quota_near: bool = False) -> None:
         """Send the progress notifications that are due, and let the store remove what the watchers have received."""
         self._progress.tick(now)
         self._catch_up.tick()
-        self._hold.tick(now, self._streams.values())
+        self._hold.tick(now, self._streams.values(), is_quota_near)
         if self._has_widest_gone:
             # Here and not in `close_stream`: one connection may close ten thousand streams at once.
             self._has_widest_gone = False

@@ -121,3 +121,9 @@ def test_far_from_the_quota_requests_pass_without_a_look(backend: Backend) -> No
     assert count * put_cost(dearest) <= 2 * NEAR_BYTES
     assert quota_with_room(backend, NEAR_BYTES).free_bytes() == 0
     assert Quota(backend, -1).free_bytes() > 1 << 50
+
+
+def test_a_quota_is_mostly_used_above_three_quarters(backend):
+    size = backend.size_in_use_bytes()
+    quotas = [Quota(backend, limit) for limit in (int(1.3 * size), int(1.4 * size), -1)]
+    assert [quota.is_mostly_used() for quota in quotas] == [True, False, False]

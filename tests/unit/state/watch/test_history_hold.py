@@ -4,7 +4,7 @@ import pytest
 
 from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.watch.backlog import BACKLOG_BYTES_MAX
-from etcdkit.state.watch.history_hold import BLOCKED_SECONDS_MAX, TOTAL_SECONDS_MAX, WAIT_SECONDS_MAX
+from etcdkit.state.watch.history_hold import BLOCKED_SECONDS_MAX, WAIT_SECONDS_MAX
 from etcdkit.state.watch.unsynced import always_has_room
 from etcdkit.state.watch.watcher import SLOW_CLIENT_TICKS
 from tests.unit.state.watch.fakes import Harness
@@ -92,14 +92,18 @@ def test_nothing_waits_for_watchers_that_have_all_events_or_have_gone():
     assert harness.store.watch_hold == 4
 
 
-@pytest.mark.parametrize(("seconds", "expected"), [(TOTAL_SECONDS_MAX - 1, (1, 0)), (TOTAL_SECONDS_MAX + 1, (0, 3))])
-def test_a_wait_for_memory_holds_the_history_up_to_the_total_limit(seconds, expected):
+@pytest.mark.parametrize(
+    ("seconds", "is_quota_near", "expected"),
+    [(86_400, False, (1, 0)), (WAIT_SECONDS_MAX - 1, True, (1, 0)), (WAIT_SECONDS_MAX, True, (0, 3))],
+)
+def test_a_wait_for_memory_holds_the_history_unless_the_quota_is_near(seconds, is_quota_near, expected):
     harness, stream = leave_one_behind()
     harness.watches.block(stream)
     harness.watches.limit_memory(lambda *asked: False)
     assert outcome(harness, stream) == []
 
     harness.pass_time(seconds)
+    harness.watches.tick(harness.now, is_quota_near)
     harness.watches.limit_memory(always_has_room)
     harness.watches.resume(stream)
 
