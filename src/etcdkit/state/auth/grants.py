@@ -64,10 +64,11 @@ class Ranges:
 class Grants:
     """The permissions of one user."""
 
-    __slots__ = ("is_root", "readable", "writable")
+    __slots__ = ("roles", "is_root", "readable", "writable")
 
-    def __init__(self, *, is_root: bool, permissions: Iterable[auth_pb2.Permission]) -> None:
-        self.is_root = is_root
+    def __init__(self, *, roles: Iterable[bytes], permissions: Iterable[auth_pb2.Permission]) -> None:
+        self.roles = frozenset(roles)
+        self.is_root = ROOT in self.roles
         known = list(permissions)
         # A permission of an unknown type can be stored, but allows nothing.
         self.readable = Ranges(permission for permission in known if permission.permType in (READ, READ_WRITE))

@@ -74,7 +74,6 @@ class AuthStore:
         self.is_enabled = False
         self.revision = 0  # Invariant: as in the backend.
         self._grants: dict[bytes, Grants] = {}  # by user name
-        self._roles: dict[bytes, frozenset[bytes]] = {}  # Invariant: of the same users.
         self._own_auth_info = NO_AUTH_INFO
         self.on_switch = on_switch or _do_nothing
         self.recover()
@@ -97,16 +96,13 @@ class AuthStore:
 
     def _forget(self) -> None:
         self._grants.clear()
-        self._roles.clear()
         self._own_auth_info = AuthInfo(ROOT, self.revision)
 
     def _forget_user(self, name: bytes) -> None:
         self._grants.pop(name, None)
-        self._roles.pop(name, None)
 
     def _forget_role(self, role: bytes) -> None:
-        for name in [name for name, roles in self._roles.items() if role in roles]:
-            self._forget_user(name)
+        self._grants = {name: grants for name, grants in self._grants.items() if role not in grants.roles}
 
     @property
     def own_auth_info(self) -> AuthInfo | None:
@@ -142,8 +138,7 @@ class AuthStore:
             raise PermissionDenied
         roles = [self._records.find_role(name) for name in user.roles]
         permissions = [permission for role in roles if role is not None for permission in role.keyPermission]
-        self._roles[username] = frozenset(user.roles)
-        return Grants(is_root=ROOT in user.roles, permissions=permissions)
+        return Grants(roles=user.roles, permissions=permissions)
 
     def check_admin(self, auth_info: AuthInfo) -> None:
         """Raise UserEmpty, UserNotFound or PermissionDenied unless it is root. The revision does not matter here."""

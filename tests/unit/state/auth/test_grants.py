@@ -63,7 +63,7 @@ def test_an_empty_permission_allows_nothing() -> None:
 
 def test_reading_and_writing_are_apart() -> None:
     grants = Grants(
-        is_root=False,
+        roles=[],
         permissions=[Permission(key=key, permType=kind) for key, kind in zip((b"r", b"w", b"b"), KINDS, strict=True)],
     )
 
@@ -73,13 +73,13 @@ def test_reading_and_writing_are_apart() -> None:
 
 def test_a_permission_of_an_unknown_type_allows_nothing() -> None:
     unknown = Permission.FromString(Permission(key=b"a").SerializeToString() + b"\x08\x07")
-    grants = Grants(is_root=False, permissions=[unknown])
+    grants = Grants(roles=[], permissions=[unknown])
 
     assert unknown.permType == 7
     assert not grants.allow_read(b"a", b"") and not grants.allow_write(b"a", b"")
 
 
 def test_root_may_do_everything() -> None:
-    grants = Grants(is_root=True, permissions=[])
+    grants = Grants(roles=[b"root"], permissions=[])
 
     assert grants.allow_read(b"\0", b"\0") and grants.allow_write(b"x", b"")
