@@ -28,6 +28,9 @@ TURN_SECONDS: Final = 0.010
 # A small request needs several turns, and waits this long in each if one large task runs beside it.
 SHARE_SECONDS: Final = 0.001
 APPLY_SHARE_SECONDS: Final = TURN_SECONDS / 2
+# The gateway should keep up with the writes. About as much time again goes to the sockets, at the end of the turn.
+JSON_SHARE_SECONDS: Final = APPLY_SHARE_SECONDS / 2
+JSON_KINDS: Final = ("short lines", "long lines", "long responses")
 
 Step = Callable[[], object]
 
@@ -43,6 +46,7 @@ class TurnAllowance:
         self._is_due = False
         self._charged_seconds = 0.0  # since `_run` last began
         self._share_ends_at = 0.0
+        self.running_kind = ""
 
     def call_soon(self, kind: str, step: Step) -> None:
         """Call `step` once, in a later turn. Its exception goes to the event loop's handler."""
@@ -52,10 +56,6 @@ class TurnAllowance:
     def has_time(self) -> bool:
         """Return whether the step that runs now may go on with another slice."""
         return self._stopwatch() < self._share_ends_at
-
-    def end_share(self) -> None:
-        """Count the rest of the share as spent: the step that runs now has woken a task, whose time is unknown."""
-        self._share_ends_at = 0.0
 
     def charge(self, seconds: float) -> None:
         """Take time from the waiting work, for sliced work that could not wait."""
@@ -81,13 +81,15 @@ class TurnAllowance:
 
     def _run_share(self, kind: str) -> None:
         steps = self._waiting[kind]
-        self._share_ends_at = self._stopwatch() + SHARE_SECONDS
+        self.running_kind = kind
+        self._share_ends_at = self._stopwatch() + (JSON_SHARE_SECONDS if kind in JSON_KINDS else SHARE_SECONDS)
         try:
             for _ in range(len(steps)):  # a step that queues itself again waits for the next turn
                 steps.popleft()()
                 if not self.has_time():
                     break
         finally:
+            self.running_kind = ""
             del self._waiting[kind]
             if steps:
                 self._waiting[kind] = steps

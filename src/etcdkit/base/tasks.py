@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import errno
 from collections.abc import Callable, Coroutine, Generator
+from contextvars import Context
 from functools import partial
 from queue import SimpleQueue
-from typing import TypeVar
+from typing import Self, TypeVar
 
 from etcdkit.base.allowance import TurnAllowance, get_allowance
 from etcdkit.base.errors import EtcdError, unexpected
@@ -111,18 +112,30 @@ def _run_slices(
 
 
 async def wait_for_turn(kind: str) -> None:
-    """Wait until the allowance has time for the next slice of a coroutine. One of each kind goes on in a turn."""
-    loop = asyncio.get_running_loop()
-    allowance = get_allowance(loop)
-    woken: asyncio.Future[None] = loop.create_future()
+    """Wait until the allowance has time for the next slice of a coroutine, which lasts until it next waits."""
+    allowance = get_allowance(asyncio.get_running_loop())
+    if allowance.running_kind != kind or not allowance.has_time():
+        await _Turn(allowance, kind)
 
-    def wake() -> None:
-        if not woken.cancelled():
-            woken.set_result(None)
-            allowance.end_share()
 
-    allowance.call_soon(kind, wake)
-    await woken
+class _Turn(asyncio.Future[None]):
+    """Resumes its task inside a step of the allowance. A plain future does so a turn later, where nothing times it.
+
+    A cancelled task, too, goes on only at its turn.
+    """
+
+    def __init__(self, allowance: TurnAllowance, kind: str) -> None:
+        super().__init__()
+        self._call_soon = partial(allowance.call_soon, kind)
+
+    def add_done_callback(self, wake: Callable[[Self], object], /, *, context: Context | None = None) -> None:
+        assert context is not None, "only a task may wait for a turn"
+        self._call_soon(partial(context.run, self._resume, wake))
+
+    def _resume(self, wake: Callable[[Self], object]) -> None:
+        if not self.cancelled():
+            self.set_result(None)
+        wake(self)
 
 
 def _submit(job: Callable[[], ResultT]) -> asyncio.Future[ResultT]:

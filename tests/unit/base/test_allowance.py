@@ -6,6 +6,7 @@ import weakref
 from collections import Counter
 
 import pytest
+import uvloop
 
 from etcdkit.base.allowance import SHARE_SECONDS, TURN_SECONDS, get_allowance
 from etcdkit.base.tasks import run_in_turns, wait_for_turn
@@ -51,16 +52,27 @@ def test_a_turn_is_bounded_however_many_tasks_there_are(tasks, kinds, slice_seco
     asyncio.run(scenario())
 
 
-def test_coroutines_of_one_kind_go_on_in_separate_turns():
-    async def work(turns):
-        await wait_for_turn("snapshots")
-        return turns.turn
+@pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
+def test_coroutines_fill_the_share_of_each_turn_in_order_even_if_some_are_cancelled(run):
+    done = {}
+
+    async def work(turns, number):
+        for _ in range(2):
+            await wait_for_turn("snapshots")
+            turns.spend(SHARE_SECONDS / 19.5)
+        done[number] = turns.turn
 
     async def scenario():
         turns = TimedTurns()
-        assert len(set(await asyncio.gather(*(work(turns) for _ in range(50))))) == 50
+        tasks = [asyncio.create_task(work(turns, number)) for number in range(200)]
+        await asyncio.sleep(0)
+        for task in tasks[10:100]:
+            task.cancel()
+        await asyncio.wait(tasks)
 
-    asyncio.run(scenario())
+    run(scenario())
+    assert list(done) == [*range(10), *range(100, 200)]
+    assert Counter(done.values()) == {done[0] + turn: 10 for turn in range(11)}
 
 
 def test_a_flood_of_one_kind_delays_neither_another_kind_nor_a_small_job():

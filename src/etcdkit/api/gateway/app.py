@@ -48,9 +48,9 @@ from etcdkit.base.errors import (
     UNKNOWN,
     EtcdError,
 )
-from etcdkit.base.tasks import run_in_turns
+from etcdkit.base.tasks import run_in_turns, wait_for_turn
 from etcdkit.pb.rpc_table import RPC_BY_NAME, RPC_BY_PATH
-from etcdkit.state.mvcc.answer import Steps, size_of
+from etcdkit.state.mvcc.answer import size_of
 from etcdkit.transport.grpc.refusals import too_large
 
 JSON_HEADER: Final = (b"content-type", b"application/json")
@@ -297,10 +297,6 @@ async def _respond_in_chunks(exchange: Exchange, first: bytes, encoder: JsonEnco
     await exchange.start(200, [JSON_HEADER, GRPC_HEADER])
     await exchange.write(first)
     while not encoder.is_done:
-        await exchange.write(await run_in_turns(_next_chunk_steps(encoder), "long responses"))
+        await wait_for_turn("long responses")  # a write to a fast client never waits
+        await exchange.write(await run_in_turns(encoder.chunk_steps(), "long responses"))
     await exchange.finish()
-
-
-def _next_chunk_steps(encoder: JsonEncoder) -> Steps[bytes]:
-    yield  # a write to a fast client never waits
-    return (yield from encoder.chunk_steps())

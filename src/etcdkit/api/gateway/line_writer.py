@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Hashable
+from functools import partial
 from typing import Final
 
 from etcdkit.api.gateway.exchange import PART_BYTES, Exchange
 from etcdkit.api.gateway.lines import Lines, Text
-from etcdkit.api.gateway.pacer import Pacer
 from etcdkit.api.gateway.paths import Rpc
+from etcdkit.base.tasks import wait_for_turn
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 
 WATCH_PATH: Final = RPC_BY_NAME["Watch/Watch"].path
@@ -16,21 +17,18 @@ KEEP_ALIVE_PATH: Final = RPC_BY_NAME["Lease/LeaseKeepAlive"].path
 
 
 class LineWriter:
-    """What the streams of a gateway share: texts and time."""
+    """Holds the texts that the streams of a gateway share."""
 
     def __init__(self) -> None:
         self._texts: dict[Hashable, Text] = {}
-        # Two, so that a small event does not wait behind large ones.
-        self._short_lines = Pacer("short lines")
-        self._long_lines = Pacer("long lines")
 
     def open(self, rpc: Rpc) -> Lines:
         return Lines(self._texts, rpc.response, is_watch=rpc.path == WATCH_PATH)
 
     async def write_oldest(self, exchange: Exchange, rpc: Rpc, lines: Lines) -> None:
         text = lines.oldest_text
-        pacer = self._long_lines if text.size > PART_BYTES else self._short_lines
-        wait = _go_on if rpc.path == KEEP_ALIVE_PATH else pacer.wait
+        kind = "long lines" if text.size > PART_BYTES else "short lines"  # a small event must not wait for large ones
+        wait = _go_on if rpc.path == KEEP_ALIVE_PATH else partial(wait_for_turn, kind)
         await wait()
         while not text.maybe_finish():
             await wait()
