@@ -74,7 +74,8 @@ def test_a_second_snapshot_takes_its_memory_from_the_reserve():
             await asyncio.sleep(0)
             assert not second.done()
             budget.common.responses.add(-340 * MIB)
-            assert await second == 64 * MIB and budget.reserve.child_bytes == 0
+            assert await second == 64 * MIB
+        assert budget.reserve.child_bytes == 0
 
     run(scenario())
 
