@@ -35,6 +35,7 @@ def read_options():
     parser.add_argument("--behave-as", help="of etcdkit's members (default: 3.6; auto with --move-from)")
     parser.add_argument("--cores", type=int, default=0, help="run everything on so many cores")
     parser.add_argument("--rivals", type=int, default=0, help="busy processes on the same cores")
+    parser.add_argument("--only-load", action="store_true", help="end after the start, the burst and the steady phase")
     parser.add_argument("--only-failover", action="store_true", help="end after the restarts and the kill")
     parser.add_argument("--slow-list", action="store_true", help="only restart the API server beside slow lists")
     parser.add_argument("--keep", action="store_true", help="keep logs and data, even if all is well")
@@ -69,8 +70,10 @@ def run_alone(options, etcd, folder):
     if options.slow_list:
         return {"kubernetes": kubeadm.version, **restart_beside_slow_lists(plane)}
     scenario = Scenario(plane)
-    scenario.run(move_to=find_etcd(None) if options.move_from else None, only_failover=options.only_failover)
-    assert options.go or not scenario.figures["restarts_5xx"], f"restarts caused 5xx responses: {scenario.figures}"
+    move_to = find_etcd(None) if options.move_from else None
+    scenario.run(move_to=move_to, only_load=options.only_load, only_failover=options.only_failover)
+    if not (options.go or options.only_load):
+        assert not scenario.figures["restarts_5xx"], f"restarts caused 5xx responses: {scenario.figures}"
     plane.stop_all()
     whose = f"{options.move_from} and etcdkit" if options.move_from else options.go or "etcdkit"
     setting = {"etcd": whose, "cores": len(os.sched_getaffinity(0)), "rivals": options.rivals}

@@ -72,6 +72,11 @@ class Api:
         assert status < 300, f"{method} {path}: {text}"
         return json.loads(text)
 
+    def read_metrics(self):
+        status, text = wait_for(lambda: self.send("GET", "/metrics"))  # the server closes idle connections
+        assert status == 200, text
+        return text
+
     def create(self, path, name, *, label="load", **content):
         return self.ask("POST", path, {"metadata": {"name": name, "labels": {"test": label}}, **content})
 
@@ -93,6 +98,7 @@ class Journal:
     def __init__(self, api):
         self._api = api
         self._is_ending = threading.Event()
+        self.is_paused = False
         self.written, self._seen = [], []
         self.longest_seconds = 0.0
         self._version = api.ask("GET", self.PATH)["metadata"]["resourceVersion"]
@@ -116,6 +122,8 @@ class Journal:
 
     def _write(self):
         while not self._is_ending.wait(self.PAUSE_SECONDS):
+            if self.is_paused:
+                continue
             name, began = f"journal-{len(self.written)}", time.monotonic()
             self.written.append(self._api.create(self.PATH, name, label="journal", data={"name": name}))
             self.longest_seconds = max(self.longest_seconds, time.monotonic() - began)

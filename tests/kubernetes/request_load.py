@@ -14,8 +14,8 @@ PAUSE_SECONDS = 0.01
 
 def count_5xx(api):
     """Return the 5xx responses to all clients, including the controllers."""
-    status, text = wait_for(lambda: api.send("GET", "/metrics"))  # the server closes idle connections
-    assert status == 200 and "apiserver_request_total{code=" in text, "the API server does not count its responses"
+    text = api.read_metrics()
+    assert "apiserver_request_total{code=" in text, "the API server does not count its responses"
     return sum(map(int, re.findall(r'^apiserver_request_total{code="5.*} (\d+)$', text, re.MULTILINE)))
 
 

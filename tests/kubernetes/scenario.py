@@ -10,9 +10,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.kubernetes.api import Journal, wait_for
-from tests.kubernetes.control_plane import sum_metric
 from tests.kubernetes.kubeadm import INITIAL_CLUSTER, NODES, run
 from tests.kubernetes.request_load import RequestLoad
+from tests.kubernetes.usage import Usage, read_usage
 
 NAMESPACES, WORKERS, DEPLOYMENTS, REPLICAS, EVENTS = 8, 16, 8, 16, 300
 # Kind, count, and the least and most bytes of a value.
@@ -20,6 +20,9 @@ OBJECTS = (("configmaps", 1000, 200, 6000), ("secrets", 24, 100_000, 700_000))
 EVENTS_PATH = "/api/v1/namespaces/default/events"
 # gRPC backs off while a member is down, so the API server does not use it again at once.
 RECONNECT_SECONDS = 3
+STEADY_PER_SECOND = 40
+# The interval of compactions, so that each run has one in this phase.
+STEADY_SECONDS = 20
 BUMP = 1_000_000_000
 
 
@@ -41,12 +44,16 @@ class Scenario:
         self._objects = []  # as the API server has acknowledged them
         self.figures = {}
 
-    def run(self, *, move_to=None, only_failover=False):
+    def run(self, *, move_to=None, only_load=False, only_failover=False):
         """With `move_to`, the members change to those programs after the load, and back after the faults."""
         plane, first = self._plane, self._plane.etcd
         self._step("members and control plane are ready", self._start)
         self._step("objects are created, and pods are scheduled", self._fill)
-        self._measure("load")
+        self._step("objects were updated at a steady pace", self._update_steadily)
+        self._check_cache_use()
+        if only_load:
+            self._journal.close()
+            return
         if move_to:
             self._step("all members have moved over", self._move, move_to, False)
         self._step("each member was restarted under load", self._restart_members)
@@ -60,7 +67,7 @@ class Scenario:
         if move_to:
             self._step("all members have moved back", self._move, first, True)
         self._journal.close()
-        self._measure("whole")
+        self._measure("whole", Usage())
         self.figures["longest_write_seconds"] = round(self._journal.longest_seconds, 1)
         self._restore()
         self._say(f"a snapshot is restored: {self._check_objects()} objects are unchanged")
@@ -88,12 +95,11 @@ class Scenario:
         assert not lost, f"{len(lost)} of {len(expected)} objects are lost or changed"
         return len(expected)
 
-    def _measure(self, name):
-        text = self._api.send("GET", "/metrics")[1]
-        count, seconds = (sum_metric(text, f"etcd_request_duration_seconds_{part}") for part in ("count", "sum"))
-        self.figures[f"{name}_cpu_seconds"] = round(self._plane.cpu_seconds(), 1)
-        self.figures[f"{name}_mean_request_ms"] = round(1000 * seconds / count, 2)
-        self.figures[f"{name}_requests"] = int(count)
+    def _measure(self, phase, before):
+        self.figures.update(read_usage(self._plane).figures_since(before, phase))
+
+    def _check_cache_use(self):
+        text = self._api.read_metrics()
         # The API server does this only if it trusts the version of etcd, and gets progress notifications.
         assert re.search(r'consistent_read_total{fallback="false".*success="true"} [1-9]', text), (
             "no list used the cache"
@@ -107,9 +113,11 @@ class Scenario:
         self._plane.wait_for_members()
         self._plane.start_api_server()
         wait_for(lambda: self._api.send("GET", "/api/v1/namespaces/default")[0] == 200, "the default namespace")
+        self._measure("start", Usage())
         self._journal = Journal(self._api)
 
     def _fill(self):
+        before = read_usage(self._plane)
         create = self._api.create
         room = {"cpu": "32", "memory": "64Gi", "pods": "110"}
         in_parallel(lambda at: create("/api/v1/namespaces", f"space{at}"), NAMESPACES)
@@ -129,6 +137,25 @@ class Scenario:
             return len(self._api.list("/api/v1/pods", fieldSelector="spec.nodeName!=")) == DEPLOYMENTS * REPLICAS
 
         self._wait_for_controllers("scheduled pods", are_scheduled)
+        self._measure("burst", before)
+
+    def _update_steadily(self):
+        def update(at):
+            time.sleep(max(0, began + at / STEADY_PER_SECOND - time.monotonic()))
+            old = self._objects[at]
+            path = "/api/v1/namespaces/{namespace}/configmaps/{name}".format_map(old["metadata"])
+            # Without a resource version, so that a retry is no conflict.
+            metadata = {field: old["metadata"][field] for field in ("name", "labels")}
+            data = {**old["data"], "updated": "yes"}
+            self._objects[at] = self._api.ask("PUT", path, {"metadata": metadata, "data": data})
+
+        count = STEADY_PER_SECOND * STEADY_SECONDS
+        self._journal.is_paused = True
+        before, began = read_usage(self._plane), time.monotonic()
+        in_parallel(update, count)
+        self.figures["steady_updates_per_second"] = round(count / (time.monotonic() - began), 1)
+        self._measure("steady", before)
+        self._journal.is_paused = False
 
     def _create_deployment(self, at):
         labels = {"app": f"app{at}"}
