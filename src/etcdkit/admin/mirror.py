@@ -20,7 +20,7 @@ from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import UNKNOWN, EtcdError
-from etcdkit.client.core.watch import cancel_text
+from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.client.rpc.request import (
     Operation,
     delete_request,

@@ -39,7 +39,6 @@ from etcdkit.server.bootstrap.voters import settle_voters
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.core_wait import read_waited_seconds
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.offline import plan_start
 from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.environment import Environment
 from etcdkit.server.server import Server
@@ -68,7 +67,10 @@ def open_server(
     other members are reached without TLS.
     """
     data_dir = DataDir(config.data_path, config.wal_path)
-    plan = plan or plan_start(data_dir)
+    if plan is None:
+        from etcdkit.server.datadir.offline import plan_start  # a usual start does not need it
+
+        plan = plan_start(data_dir)
     wakers: list[Callable[[], None]] = []
 
     def wake() -> None:

@@ -13,7 +13,6 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.drain import is_open_ended, wait_last_answers
 from etcdkit.embed.grpc_methods import GuardedScheduler, build_grpc_api
-from etcdkit.embed.peer_refusal import build_refusing_server
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import stage_of
 from etcdkit.embed.tls import MemberTls
@@ -142,6 +141,8 @@ class Services:
                     peer_url=url,
                     advice="admit only members: use --peer-client-cert-auth, with a peer CA or --peer-cert-allowed-cn",
                 )
+                from etcdkit.embed.peer_refusal import build_refusing_server  # a usual start does not need it
+
                 grpc = build_refusing_server(self._api.methods, self._loop)
                 self._refusing.append(grpc)
             secure = tls.peer_server(url)

@@ -20,7 +20,6 @@ from typing import Final
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.urls import is_address, parse_url
 from etcdkit.embed.peer_access import PeerAccess
-from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.datadir.inspect import find_store_file
@@ -234,6 +233,8 @@ def _or_self_signed(
     if not settings.is_empty:
         log_warn(log, f"ignoring {name} auto TLS since certs given")
         return settings
+    from etcdkit.embed.self_signed import ensure_self_signed  # a usual start does not need it
+
     folder = Path(config.data_path) / FIXTURES / name
     cert, key = ensure_self_signed(
         folder,

@@ -29,7 +29,7 @@ from etcdkit.admin.backup.feed import NO_WAIT, Feed
 from etcdkit.admin.backup.times import Times
 from etcdkit.admin.errors import AdminError
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
-from etcdkit.client.core.watch import cancel_text
+from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.storage.bolt.reader import Item

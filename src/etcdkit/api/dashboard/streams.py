@@ -13,7 +13,7 @@ from etcdkit.api.dashboard.keys import describe
 from etcdkit.api.dashboard.members import find_member
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import find_class, status_text
-from etcdkit.client.core.watch import cancel_text
+from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request, watch_request
 from etcdkit.pb import kv_pb2

@@ -22,6 +22,7 @@ from typing import Final, NamedTuple
 from etcdkit.base.errors import Compacted, EtcdError, InvalidAuthToken, PermissionDenied
 from etcdkit.client.core.attempts import TOKENS_MAX, WATCH, Attempts
 from etcdkit.client.core.failure import NEEDS_LOGIN, classify, find_class, status_text, timeout_error
+from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.client.errors import Restored
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -203,13 +204,6 @@ def _is_other_history(header: rpc.ResponseHeader, known: rpc.ResponseHeader | No
         return False
     is_other_cluster = header.cluster_id != known.cluster_id and 0 not in (header.cluster_id, known.cluster_id)
     return is_other_cluster or 0 < header.revision < known.revision
-
-
-def cancel_text(response: rpc.WatchResponse) -> str:
-    """Return why a watch was cancelled, with the texts of etcd's client."""
-    if response.compact_revision:
-        return "etcdserver: mvcc: required revision has been compacted"
-    return response.cancel_reason or "etcdserver: mvcc: required revision is a future revision"
 
 
 def cancel_error(response: rpc.WatchResponse) -> EtcdError:

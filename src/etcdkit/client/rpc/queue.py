@@ -31,7 +31,7 @@ from typing import Final, Protocol
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import UNKNOWN, EtcdError
-from etcdkit.client.core.watch import cancel_text
+from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request

@@ -24,7 +24,6 @@ from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import is_lmdb
-from etcdkit.storage.backend.salvage.walk import read_notes
 from etcdkit.storage.bolt.pages import BoltError, NotBolt
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
@@ -163,6 +162,8 @@ def _read_file(path: Path) -> DatabaseFacts:
             if link.is_symlink() and not link.exists():
                 raise StorageError(f"{link} is a link to {link.readlink()}, which is missing. Mount that volume")
         if is_lmdb(path):
+            from etcdkit.storage.backend.salvage.walk import read_notes  # a first start does not need it
+
             database.state, database.has_checksums = State.INTACT, old_layout.has_checksums(path)
             database.store_id = parse_id(read_notes(path).get(ID_KEY, b""))
         elif path.exists() and path.stat().st_size:

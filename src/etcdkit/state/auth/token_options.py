@@ -19,7 +19,6 @@ from etcdkit.base.duration import parse_nanoseconds
 from etcdkit.base.go_text import GoError
 from etcdkit.base.log import log_error, log_warn
 from etcdkit.base.pem import normalize_pem
-from etcdkit.state.auth.jwt_tokens import JwtTokens
 from etcdkit.state.auth.tokens import NoTokens, SimpleTokens, Tokens
 
 JWT_TTL_SECONDS_DEFAULT: Final = 300.0
@@ -75,7 +74,7 @@ def _split(text: str, log: logging.Logger) -> tuple[str, dict[str, str]]:
 
 def _make_jwt(
     options: dict[str, str], wall_seconds: Callable[[], float], log: logging.Logger, *, checks_issue_time: bool
-) -> JwtTokens:
+) -> Tokens:
     try:
         ttl_seconds = _read_ttl(options.get("ttl", ""))
         public = _read_file(options.get("pub-key", ""))
@@ -97,6 +96,8 @@ def _make_jwt(
     except TokenOptionsError as error:
         paths = [options[name] for name in ("priv-key", "pub-key") if name in options]
         raise TokenOptionsError(str(error), ", ".join(paths)) from error
+    from etcdkit.state.auth.jwt_tokens import JwtTokens  # a usual start does not need it
+
     tokens = JwtTokens(
         algorithm=method,
         checks_issue_time=checks_issue_time,

@@ -251,12 +251,49 @@ def test_an_error_in_a_file_names_the_file(tmp_path: Path, text: str) -> None:
     assert '"msg":"the error is in the configuration file","path":"etcd.yml"' in done.stderr
 
 
-def test_a_start_imports_only_what_a_usual_member_needs() -> None:
-    """Others wait until they are needed: a start is mostly imports."""
-    script = "import sys, etcdkit.cli.etcd.main, etcdkit.embed.etcd; print(*sys.modules)"
-    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+FIRST_PUT = """
+import asyncio, sys
+from etcdkit.cli.etcd import main
+from etcdkit.embed import etcd
 
-    assert not {"yaml", "websockets", "dns", "cryptography", "jwt", "bcrypt"} & set(done.stdout.split())
+async def report_modules(*_):
+    print(*sys.modules, flush=True)
+    await asyncio.to_thread(input)
+    print(*sys.modules, flush=True)
+
+etcd.watch_installation = report_modules  # it would load the HTTP services
+main.main()
+"""
+UNUSED_LIBRARIES = {"yaml", "websockets", "dns", "cryptography", "jwt", "bcrypt", "starlette", "prometheus_client"}
+UNUSED_MODULES = {
+    "etcdkit.api.dashboard",
+    "etcdkit.client.core.watch",
+    "etcdkit.embed.self_signed",
+    "etcdkit.server.datadir.offline",
+    "etcdkit.state.auth.jwt_tokens",
+    "etcdkit.storage.backend.salvage",
+    "etcdkit.transport.grpc.client_call",
+}
+
+
+def test_a_start_imports_only_what_a_usual_member_needs(tmp_path) -> None:
+    """A start is mostly imports. But an import by a request would pause the member, and could fail."""
+    url = f"http://127.0.0.1:{free_port()}"
+    flags = [f"--listen-client-urls={url}", f"--advertise-client-urls={url}", "--listen-peer-urls=http://127.0.0.1:0"]
+    command, pipe = [sys.executable, "-c", FIRST_PUT, *flags], subprocess.PIPE
+    with subprocess.Popen(command, cwd=tmp_path, env=clean_environment(), stdin=pipe, stdout=pipe, text=True) as child:
+        try:
+            at_start = set(child.stdout.readline().split())
+            assert "lmdb" in at_start
+            with Client(url, timeout=PATIENCE_SECONDS) as client:
+                client.put("key", "value")
+            print(file=child.stdin, flush=True)
+            after_put = set(child.stdout.readline().split())
+        finally:
+            child.kill()
+
+    assert not (UNUSED_LIBRARIES | UNUSED_MODULES) & at_start
+    assert after_put == at_start
 
 
 def test_a_member_with_tls_loads_no_other_library_for_it(tmp_path: Path) -> None:

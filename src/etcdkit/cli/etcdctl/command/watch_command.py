@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.go_text import quote, quote_text
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
-from etcdkit.client.core.watch import cancel_text
+from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.client.rpc.request import watch_request
 
 if TYPE_CHECKING:
