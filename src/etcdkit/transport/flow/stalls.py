@@ -5,7 +5,8 @@ Time is counted in checks, so a pause of the member itself makes no client look 
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple, Protocol
+from operator import itemgetter
+from typing import Final, Protocol
 
 from etcdkit.transport.flow.pool import Pool
 
@@ -34,49 +35,55 @@ class HolderSource(Protocol):
         """Return the streams that wait for the client, with the bytes that each holds of `pool`."""
 
 
-class _Seen(NamedTuple):
-    progress: int
-    idle_checks: int
-    size: int
-
-
 class Stalls:
     """Follows the streams of the pools that are tight."""
 
     def __init__(self, pools: list[Pool]) -> None:
         self.connections: dict[HolderSource, None] = {}  # each adds and removes itself
         self.ended_total = 0
-        self._seen: dict[Pool, dict[Holder, _Seen]] = {pool: {} for pool in pools}
+        self._checks = 0
+        # Each stream's progress, and the check that first saw it. Named tuples would double the time of a check.
+        self._seen: dict[Pool, dict[Holder, tuple[int, int]]] = {pool: {} for pool in pools}
 
     def check(self) -> list[str]:
         """Note each stream's progress, and end those that must go; return the addresses of their clients."""
         peers: list[str] = []
+        self._checks += 1
         for pool in self._seen:
             pool.serve_soon()  # not each change of the reserve wakes the pools
-            self._seen[pool] = self._look_at(pool) if pool.is_tight else {}
-            for holder in self._choose(pool):
+            for holder in _choose(pool, self._find_stalled(pool)):
                 del self._seen[pool][holder]
                 peers.append(holder.peer)
                 holder.shed()
         self.ended_total += len(peers)
         return peers
 
-    def _look_at(self, pool: Pool) -> dict[Holder, _Seen]:
-        seen = {}
-        for connection in self.connections:
-            for holder, size in connection.find_holders(pool):
-                before, progress = self._seen[pool].get(holder), holder.progress
-                idle_checks = before.idle_checks + 1 if before is not None and before.progress == progress else 0
-                seen[holder] = _Seen(progress, idle_checks, size)
-        return seen
-
-    def _choose(self, pool: Pool) -> list[Holder]:
-        if not (pool.waiting_count or pool.is_exhausted):
+    def _find_stalled(self, pool: Pool) -> list[tuple[Holder, int]]:
+        before = self._seen[pool]
+        seen = self._seen[pool] = {}
+        if not pool.is_tight:
             return []
-        missing_bytes = pool.waiting_bytes - pool.open_bytes
-        chosen = []
-        for holder, seen in sorted(self._seen[pool].items(), key=lambda item: -item[1].size):
-            if missing_bytes > 0 and seen.idle_checks >= IDLE_CHECKS_MAX:
-                chosen.append(holder)
-                missing_bytes -= seen.size
-        return chosen
+        stalled = []
+        for connection in self.connections:
+            for holding in connection.find_holders(pool):
+                holder = holding[0]
+                last, progress = before.get(holder), holder.progress
+                if last is None or last[0] != progress:
+                    last = progress, self._checks
+                elif self._checks - last[1] >= IDLE_CHECKS_MAX:
+                    stalled.append(holding)
+                seen[holder] = last
+        return stalled
+
+
+def _choose(pool: Pool, stalled: list[tuple[Holder, int]]) -> list[Holder]:
+    if not (pool.waiting_count or pool.is_exhausted):
+        return []
+    missing_bytes = pool.waiting_bytes - pool.open_bytes
+    chosen = []
+    for holder, size in sorted(stalled, key=itemgetter(1), reverse=True):
+        if missing_bytes <= 0:
+            break
+        chosen.append(holder)
+        missing_bytes -= size
+    return chosen
