@@ -23,11 +23,10 @@ from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.compaction_policy import PeriodicCompactor
 from etcdkit.sim.settings import CAMPAIGN, CRASH, HANGING_DISK, MEMBERS, PARTITION, PAUSE, Settings
-from etcdkit.state.apply.state_machine import StateMachine
+from etcdkit.state.apply.state_machine import Preloaded, StateMachine
 from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import MembershipChange
-from etcdkit.state.mvcc.restore import Restored, read_store
 from etcdkit.storage.bolt.import_bolt import build_version
 from tests.sim import scripts
 from tests.sim.planting import Bug, Patch, replaying, usual
@@ -202,13 +201,13 @@ right_export = SnapshotSender._export
 async def switch_before_log(self: SnapshotInstaller, write: Write, snapshot: Snapshot) -> None:
     """The new database replaces the old one before the WAL has the snapshot."""
 
-    def restore(history: Restored | None) -> None:
+    def restore(history: Preloaded | None) -> None:
         self._state.restore(self._backend, snapshot, history)
         self._creator.restored(snapshot.index)
         self._on_restored()
 
     path = Path(self._snapshotter.db_file_path(snapshot.index))
-    job = self._backend.start_install(path, build_version, read_store, restore)
+    job = self._backend.start_install(path, build_version, Preloaded, restore)
     await wait_job(self._backend, job.is_built)
     job.switch()
     await wait_job(self._backend, job.poll)

@@ -33,8 +33,7 @@ from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.effects import Write
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.create import SnapshotCreator
-from etcdkit.state.apply.state_machine import StateMachine
-from etcdkit.state.mvcc.restore import Restored, read_store
+from etcdkit.state.apply.state_machine import Preloaded, StateMachine
 from etcdkit.storage.backend.bucket_store import Install, ServerBackend
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.reader import BackendReader
@@ -94,14 +93,14 @@ class SnapshotInstaller:
 
         freeing: Iterator[None] = iter(())
 
-        def restore(history: Restored | None) -> None:
+        def restore(preloaded: Preloaded | None) -> None:
             nonlocal freeing
             # All in one step with the store: a read in between would find other content than its index says.
-            self._state.restore(self._backend, snapshot, history)
+            self._state.restore(self._backend, snapshot, preloaded)
             self._creator.restored(snapshot.index)
             self._on_restored()
-            if history is not None:
-                freeing = history.index.free_steps()  # the old keys by now
+            if preloaded is not None:
+                freeing = preloaded.free_steps()  # the old keys by now
 
         job = await self._build(Path(self._snapshotter.db_file_path(snapshot.index)), restore)
         try:
@@ -117,7 +116,7 @@ class SnapshotInstaller:
         await self._disk.run(partial(self._remove_files, snapshot.index))
         log_info(self._log, "applied snapshot", **fields)
 
-    async def _build(self, path: Path, restore: Callable[[Restored | None], None]) -> Install:
+    async def _build(self, path: Path, restore: Callable[[Preloaded | None], None]) -> Install:
         """Return the job once the new store version is built."""
         while True:
             job = self._backend.start_install(path, build_version, _read_verified, restore)
@@ -147,10 +146,10 @@ class SnapshotInstaller:
         return persist
 
 
-def _read_verified(reader: BackendReader) -> Restored:
+def _read_verified(reader: BackendReader) -> Preloaded:
     """Read every record, so that a corrupt file is found while the old store is still current."""
     reader.verify([bucket for bucket in buckets.ALL if bucket != buckets.KEY])
-    return read_store(reader)
+    return Preloaded(reader)
 
 
 def encode_install(wal: Wal, write: Write, snapshot: Snapshot) -> list[WalBatch]:

@@ -16,16 +16,16 @@ Upstream: lease/lessor.go.
 from __future__ import annotations
 
 import math
-from collections import defaultdict
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator
 from heapq import heappop, heappush
+from operator import attrgetter
 from typing import Final, Protocol
 
 from etcdkit.base.errors import EtcdError, LeaseExist, LeaseNotFound, LeaseTTLTooLarge
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.lease.expiry import ExpiryQueue, spread_deadlines
-from etcdkit.state.lease.lease import NEVER, Lease, decode_lease, encode_lease_key
+from etcdkit.state.lease.lease import NEVER, Lease, attach_all, decode_lease, encode_lease_key
 from etcdkit.state.members.stored_versions import read_cluster_version
 from etcdkit.state.members.versions import behavior_of
 from etcdkit.state.mvcc.answer import Answer
@@ -109,22 +109,22 @@ class Lessor:
     def bind(self, store: LeasedKeys) -> None:
         """Set the store whose keys are attached to the leases. It must be restored already."""
         self._store = store
-        attached: defaultdict[int, list[bytes]] = defaultdict(list)
-        for lease_id, key in store.lease_attachments():
-            attached[lease_id].append(key)
-        for lease_id, keys in attached.items():
-            if lease_id in self._leases:  # as in `attach`
-                self._leases[lease_id].set_keys(keys)
+        attach_all(self._leases, store.lease_attachments())
 
     def recover(self, backend: BucketStore) -> None:
         """Read all leases of `backend`. Call `bind` for their keys, once the store is restored from it."""
         self._backend = backend
-        self._leases = {}
+        self.replace({lease.lease_id: lease for lease in map(decode_lease, self._stored_values())})
+
+    def replace(self, leases: dict[int, Lease]) -> dict[int, Lease]:
+        """Take over leases that were read from the backend. Return the old ones."""
+        old, self._leases = self._leases, {}
         self.demote()
-        for _, value in backend.scan(buckets.LEASE, b"", None):
-            lease = decode_lease(value)
-            lease.ttl = max(lease.ttl, self._ttl_seconds_min)
-            self._leases[lease.lease_id] = lease
+        for lease in leases.values():
+            if lease.ttl < self._ttl_seconds_min:
+                lease.ttl = self._ttl_seconds_min
+        self._leases = leases
+        return old
 
     # -- called by the store
 
@@ -224,8 +224,9 @@ class Lessor:
         spread_deadlines(leases)
         self._queue.fill(leases)
         self._checkpoint_heap = []
-        for lease in leases:
-            self._schedule_checkpoint(lease, now)
+        if self._are_checkpoints_on:
+            for lease in leases:
+                self._schedule_checkpoint(lease, now)
 
     def demote(self) -> None:
         """This member is not the leader: no lease expires by its clock."""
@@ -319,11 +320,8 @@ class Lessor:
 
     def leases(self) -> Answer:
         """Return the ids of all leases, sorted by deadline."""
-        by_deadline = sorted(self._leases.values(), key=lambda lease: lease.deadline)
-        response = rpc_pb2.LeaseLeasesResponse()
-        for lease in by_deadline:
-            response.leases.add(ID=lease.lease_id)
-        return Answer(self._revision(), response.SerializeToString())
+        by_deadline = sorted(self._leases.values(), key=attrgetter("deadline"))
+        return Answer(self._revision(), b"".join([lease.listed for lease in by_deadline]))
 
     def find(self, lease_id: int) -> Lease | None:
         return self._leases.get(lease_id)

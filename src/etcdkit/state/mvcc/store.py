@@ -298,7 +298,7 @@ class Store:
     def restore(self, restored: restore.Restored | None = None) -> None:
         """Load revisions, index and lease attachments from the backend. `restored`: they are read already.
 
-        Afterwards `restored.index` has the old keys, so that the caller can free them in steps.
+        Afterwards `restored` has the old keys, so that the caller can free them in steps.
         """
         if restored is None:
             with closing(self.backend.open_view()) as view:
@@ -307,7 +307,7 @@ class Store:
         keyspace.index.swap(restored.index)
         keyspace.current_revision = restored.current_revision
         keyspace.compact_revision = restored.compact_revision
-        keyspace.lease_of = restored.lease_of
+        keyspace.lease_of[:], restored.lease_of[:] = restored.lease_of[:], keyspace.lease_of[:]
         keyspace.watch_hold = max(keyspace.watch_hold, restored.compact_revision)
         keyspace.changes = []
         self.end_read_holds()

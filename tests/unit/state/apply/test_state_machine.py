@@ -6,7 +6,8 @@ from pathlib import Path
 
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ConfState, Snapshot
-from etcdkit.state.apply.state_machine import StateMachine
+from etcdkit.state.apply.state_machine import Preloaded, StateMachine
+from etcdkit.state.lease.lease import SORTED_AT_ONCE_MAX
 from etcdkit.state.members import Member
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend import Backend
@@ -36,13 +37,15 @@ def make_leader(directory: Path) -> tuple[Path, Snapshot, int]:
         return path, snapshot, leader.store.current_revision
 
 
-def install(backend: Backend, path: Path) -> None:
-    job = backend.start_install(path, build_version, lambda reader: None, lambda content: None)
+def install(backend: Backend, path: Path) -> Preloaded:
+    contents: list[Preloaded] = []
+    job = backend.start_install(path, build_version, Preloaded, contents.append)
     while not job.is_built():
         backend.poll(0.0)
     job.switch()
     while not job.poll():
         backend.poll(0.0)
+    return contents[0]
 
 
 def as_one(machine: Machine) -> StateMachine:
@@ -70,6 +73,29 @@ def test_every_part_holds_what_the_snapshot_brought(tmp_path: Path) -> None:
         assert [one.memberID for one in ours.alarms.list_alarms()] == [OTHER.id]
         assert sorted(member.id for member in ours.membership.get_members()) == sorted([MEMBER.id, OTHER.id])
         assert (ours.applier.consistent_index, ours.applier.term) == (snapshot.index, snapshot.term)
+        ours.lessor.check_invariants()
+
+
+def test_preloaded_leases_replace_the_old_ones_which_are_freed_in_steps(tmp_path: Path) -> None:
+    keys = [b"%d" % number for number in range(SORTED_AT_ONCE_MAX + 100)]
+    with open_machine(tmp_path / "member") as ours:
+        ours.add_member()
+        ours.lessor.grant(LEASE_ID, 600)
+        for key in keys:
+            ours.apply(kinds.PUT, rpc_pb2.PutRequest(key=key, lease=LEASE_ID))
+        export_to_file(ours.backend, tmp_path / "sent.db")
+        ours.lessor.grant(5, 600)
+        ours.apply(kinds.PUT, rpc_pb2.PutRequest(key=keys[0], lease=5))
+        snapshot = Snapshot(ours.v2store.dump(), ours.index, 2, ConfState([MEMBER.id]))
+
+        preloaded = install(ours.backend, tmp_path / "sent.db")
+        as_one(ours).restore(ours.backend, snapshot, preloaded)
+        assert preloaded.leases.keys() == {LEASE_ID, 5}
+        list(preloaded.free_steps())
+
+        assert not preloaded.leases and not any(preloaded.history.lease_of)
+        assert ours.lessor.keys_of(LEASE_ID) == sorted(keys)
+        assert {ours.store.lease_of(key) for key in keys} == {LEASE_ID}
         ours.lessor.check_invariants()
 
 

@@ -294,3 +294,10 @@ def test_a_large_lease_has_its_keys_in_order_after_a_restart(member):
     assert list(member.lessor.find(1).keys) == keys
     run_steps(member.lessor.revoke_steps(1))
     assert member.store.keys_total == 1
+
+
+@pytest.mark.parametrize("lease_id", [1, 128, 1 << 40, (1 << 63) - 1, -1, -(1 << 63)])
+def test_a_lease_is_listed_as_protobuf_encodes_it(lease_id: int) -> None:
+    response = rpc_pb2.LeaseLeasesResponse(leases=[rpc_pb2.LeaseStatus(ID=lease_id)])
+
+    assert Lease(lease_id, 10).listed == response.SerializeToString()
