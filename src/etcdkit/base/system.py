@@ -34,6 +34,8 @@ NOT_SUPPORTED: Final = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP, errno.ENOT
 # Linux has the same numbers on all processors.
 _F_OFD_SETLK: Final = 37
 _F_SETPIPE_SZ: Final = 1031
+_MADV_NORMAL: Final = 0
+_MADV_RANDOM: Final = 1
 _POSIX_FADV_WILLNEED: Final = 3
 _RUSAGE_THREAD: Final = 1
 _SYNC_FILE_RANGE_WRITE: Final = 2
@@ -88,6 +90,27 @@ def _load_posix_fadvise() -> Callable[[int, int, int, int], int]:
     function = ctypes.CDLL(None).posix_fadvise
     function.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_int)
     return function
+
+
+def advise_maps(fd: int, *, is_random: bool) -> bool:
+    """Turn read-ahead off or on in this process's maps of a file; return whether that worked. The fallback fails."""
+    if not IS_LINUX:
+        return False
+    import ctypes
+
+    madvise = ctypes.CDLL(None).madvise
+    madvise.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int)
+    try:
+        path = os.readlink(b"/proc/self/fd/%d" % fd)
+        with open("/proc/self/maps", "rb") as maps:
+            lines = [line for line in maps if line.endswith(b" %s\n" % path)]
+    except OSError:
+        return False
+    for line in lines:
+        start, end = (int(address, 16) for address in line.split()[0].split(b"-"))
+        if madvise(start, end - start, _MADV_RANDOM if is_random else _MADV_NORMAL):
+            return False
+    return bool(lines)
 
 
 def enlarge_pipe(fd: int, size_bytes: int) -> None:

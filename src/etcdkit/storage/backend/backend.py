@@ -48,6 +48,8 @@ from etcdkit.storage.maintenance_rules import check_spare_room
 HOLD_POLL_SECONDS: Final = 0.001
 # A killed child process leaves its LMDB reader slot, which pins pages until `reader_check` frees it.
 READER_CHECK_SECONDS: Final = 10.0
+# Single look-ups do not notice that the store has outgrown the memory, and needs random access.
+ACCESS_CHECK_SECONDS: Final = 0.05
 
 
 class Backend(Layers):
@@ -81,6 +83,7 @@ class Backend(Layers):
         )
         self._deletions = DeletionBudget(self, self._committer)
         self._next_reader_check = 0.0
+        self._next_access_check = 0.0
         self._is_closed = False
 
     @classmethod
@@ -141,6 +144,9 @@ class Backend(Layers):
                 self._next_reader_check = now + READER_CHECK_SECONDS
                 self.version.env.reader_check()
                 self._cleanup.sweep()
+            if now >= self._next_access_check:
+                self._next_access_check = now + ACCESS_CHECK_SECONDS
+                self._prefetcher.count_disk_reads()
         except (lmdb.Error, StorageError) as error:
             self._poison(error)
 

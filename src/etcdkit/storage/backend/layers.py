@@ -41,7 +41,7 @@ from etcdkit.storage.schema.buckets import Bucket
 ITEM_BYTES: Final = 64
 # A read of many records copies this much out of LMDB before other requests run: about a millisecond.
 READ_BYTES_MAX: Final = 512 * 1024
-# It ends earlier if so many records had to come from the disk.
+# It ends earlier if so many records had to come from the disk; with read-ahead, which may load megabytes, after one.
 DISK_READS_MAX: Final = 4
 
 _MISSING: Final[Any] = object()
@@ -138,18 +138,24 @@ class Layers:
 
     def _read_record(self, record: bytes) -> bytes | None:
         """Return a record of the bucket `key` that is in neither buffer."""
+        if not self._prefetcher.is_random:
+            return self._read_verified(record)
         prefetcher, began = self._prefetcher, perf_counter()
         if record in prefetcher.large_records:
             prefetcher.load_large(self._reader.txn, record)
         elif prefetcher.cold_look_ups:
             prefetcher.load_cold(self._reader.txn, record)
+        value = self._read_verified(record)
+        if prefetcher.has_waited(began):
+            prefetcher.load_around(self._reader.txn, record)
+        return value
+
+    def _read_verified(self, record: bytes) -> bytes | None:
         value: bytes | None = self._get_stored(record, None, self._records_db)
         if value is None and (appended := self._appended.get(record)) is not None:
             return appended
         if self._verifier is not None:
             self._verifier.verify(buckets.KEY, record, value)
-        if prefetcher.has_waited(began):
-            prefetcher.load_around(self._reader.txn, record)
         return value
 
     def get_records(self, records: Sequence[bytes]) -> list[bytes | None]:
@@ -164,7 +170,9 @@ class Layers:
         frozen: Table = self._frozen[buckets.KEY]
         values: list[bytes | None] = []
         size = 0
-        disk_reads_max = self._prefetcher.disk_reads + DISK_READS_MAX
+        prefetcher = self._prefetcher
+        disk_reads = prefetcher.count_disk_reads() if len(records) > 1 else 0
+        disk_reads_max = disk_reads + (DISK_READS_MAX if prefetcher.is_random else 1)
         try:
             for record in records:
                 value: bytes | None
@@ -179,7 +187,7 @@ class Layers:
                     size += len(value)
                     if size >= READ_BYTES_MAX:
                         break
-                if self._prefetcher.disk_reads >= disk_reads_max:
+                if len(values) < len(records) and prefetcher.count_disk_reads() >= disk_reads_max:
                     break
         except (lmdb.Error, StorageError) as error:
             self._poison(error)
@@ -222,7 +230,7 @@ class Layers:
     @property
     def disk_reads(self) -> int:
         """A number that changes when a read goes to the disk. Sliced work then ends its step."""
-        return self._prefetcher.disk_reads
+        return self._prefetcher.count_disk_reads()
 
     @property
     def consistent_index(self) -> int:

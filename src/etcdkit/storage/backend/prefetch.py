@@ -1,7 +1,10 @@
 """Tells the kernel which pages of a member's store will be read next.
 
-A member maps its store for random access, as bbolt does, so a page fault reads one page. The kernel's read-ahead may
-load megabytes for each value, and evict as much. Where one page is too little, the pages are looked up in the tree:
+A store that easily fits into memory needs no hints. It keeps the kernel's read-ahead, and Linux notes which of its
+pages are in use. In a map for random access it does not, and evicts busy pages as early as idle ones.
+
+In a larger store, read-ahead may load megabytes for each value, and evict as much. So it is mapped for random access,
+as in bbolt, and a page fault reads one page. Where that is too little, the pages are looked up in the tree:
 
     a scan that has read from the disk      the next leaves, and their values
     a look-up that has read from the disk   the pages around it, if the store fits into memory or look-ups go in order
@@ -27,6 +30,10 @@ from etcdkit.storage.schema import buckets
 
 # A read that takes less time has not waited for a disk.
 DISK_SECONDS_MIN: Final = 0.000_02
+# With read-ahead, single reads are not timed. The kernel is asked this often instead.
+DISK_CHECK_SECONDS: Final = 0.001
+# A store keeps read-ahead up to this share of the page cache. The WAL and other processes need some, too.
+READ_AHEAD_SHARE_MAX: Final = 0.5
 # Scans load whole windows. Cloud disks limit the number of requests, and neighbouring pages are often needed soon.
 WINDOW_BYTES: Final = 128 * 1024
 # How far a scan prefetches. A sync of the WAL may queue behind it: 8 ms at 125 MB/s.
@@ -56,6 +63,7 @@ class Prefetcher:
 
     def __init__(self, file: PageFile, *, is_enabled: bool) -> None:
         self._file = file
+        self._window_pages = WINDOW_BYTES // file.page_bytes
         self.is_enabled = is_enabled
         self.disk_reads = 0  # How many look-ups and chunks have read from the disk.
         # LMDB tells the size of a value only after reading it, so scans and commits note the large records here.
@@ -67,14 +75,49 @@ class Prefetcher:
         self._recent_pages: deque[int] = deque(maxlen=RECENT_LOOK_UPS)
         self._fits = False
         self._check_memory_at = 0.0
+        self._check_disk_at = 0.0
+        self.is_random = False  # Whether the map is for random access now.
+        self.on_new_map()
+
+    # -- the kind of map
+
+    def on_new_map(self) -> None:
+        """LMDB has mapped the file, with read-ahead."""
+        self.is_random = False
+        if self.is_enabled:
+            self._choose_access()
+
+    def _choose_access(self) -> None:
+        file_bytes, cache_bytes = self._file.count_pages() * self._file.page_bytes, find_page_cache_bytes()
+        self._fits = file_bytes <= cache_bytes
+        is_random = file_bytes > READ_AHEAD_SHARE_MAX * cache_bytes
+        if is_random != self.is_random and self._file.advise_maps(is_random=is_random):
+            self.is_random = is_random
+
+    # -- disk reads
+
+    def count_disk_reads(self) -> int:
+        """Bring `disk_reads` up to date, and return it. Call it now and then: disk reads may change the kind of map."""
+        if not self.is_random:
+            self.has_waited(0.0)
+        return self.disk_reads
 
     def has_waited(self, began: float) -> bool:
-        """Return whether the read that has just ended went to the disk."""
-        return perf_counter() - began > DISK_SECONDS_MIN and self._has_read_disk()
+        """Return whether the read that has just ended went to the disk; with read-ahead, whether a recent one did."""
+        now = perf_counter()
+        if self.is_random:
+            return now - began > DISK_SECONDS_MIN and self._has_read_disk()
+        if now < self._check_disk_at:
+            return False
+        self._check_disk_at = now + DISK_CHECK_SECONDS
+        return self._has_read_disk()
 
     def skip_earlier_reads(self) -> None:
         """Do not count what this thread has read so far: the kernel's number includes hints and other files."""
-        self._disk_input = system.count_disk_input()
+        if self.is_random:
+            self._disk_input = system.count_disk_input()
+        else:
+            self.count_disk_reads()
 
     def _has_read_disk(self) -> bool:
         if not self.is_enabled:
@@ -84,13 +127,16 @@ class Prefetcher:
             return False
         self.disk_reads += 1
         self._cold_rounds = COLD_ROUNDS
+        if perf_counter() >= self._check_memory_at:  # the file may have grown, or the memory shrunk
+            self._check_memory_at = perf_counter() + MEMORY_CHECK_SECONDS
+            self._choose_access()
         return True
 
     # -- scans
 
     def prepare_scan(self, txn: Any, name: bytes, start: bytes) -> int:
         """Call `load_ahead` if the store is cold; otherwise return 0."""
-        if not self._cold_rounds:
+        if not self._cold_rounds or not self.is_random:
             return 0
         self._cold_rounds -= 1
         count = self.load_ahead(txn, name, start)
@@ -99,6 +145,8 @@ class Prefetcher:
 
     def load_ahead(self, txn: Any, name: bytes, start: bytes) -> int:
         """Prefetch the records from `start` on, and return after how many to call again. It waits only for leaves."""
+        if not self.is_random:
+            return 0
         tree = self._open_tree(txn, name)
         leaves = self._load_leaves(tree, start)
         if tree.value_pages * LEAVES_PER_RARE_PAGE < tree.leaves and not self.large_records:
@@ -107,8 +155,8 @@ class Prefetcher:
         count = 0
         for leaf in leaves[:SEARCHED_LEAVES]:
             records, values = tree.read_leaf(leaf, b"" if count else start)
-            for position, pages in values:
-                self._load_windows(pages, windows)
+            for position, first, end in values:
+                self._load_windows(first, end, windows)
                 if len(windows) >= AHEAD_WINDOWS:
                     return count + position + 1
             count += records
@@ -119,17 +167,17 @@ class Prefetcher:
         windows: set[int] = set()
         for leaf in islice(tree.iterate_leaves(start), AHEAD_LEAVES):
             leaves.append(leaf)
-            self._load_windows(range(leaf, leaf + 1), windows)
+            self._load_windows(leaf, leaf + 1, windows)
             if len(windows) >= AHEAD_WINDOWS:
                 break
         return leaves
 
-    def _load_windows(self, pages: range, loaded: set[int]) -> None:
-        size = WINDOW_BYTES // self._file.page_bytes
-        for first in range(pages.start - pages.start % size, pages.stop, size):
-            if first not in loaded:
-                loaded.add(first)
-                self._file.prefetch(first, size)
+    def _load_windows(self, first_page: int, end_page: int, loaded: set[int]) -> None:
+        size = self._window_pages
+        for window in range(first_page // size, (end_page - 1) // size + 1):
+            if window not in loaded:
+                loaded.add(window)
+                self._file.prefetch(window * size, size)
 
     # -- look-ups
 
@@ -152,18 +200,12 @@ class Prefetcher:
         size = AROUND_BYTES // self._file.page_bytes
         if any(0 <= pages.start - page < NEAR_PAGES for page in self._recent_pages):
             self._file.prefetch(pages.stop, size)
-        elif self._fits_into_memory():
+        elif self._fits:
             self._file.prefetch(pages.start - pages.start % size, size)
         elif len(pages) > 1 and record not in self.large_records:
             self.cold_look_ups = COLD_LOOK_UPS
         self._recent_pages.append(pages.stop)
         self.skip_earlier_reads()
-
-    def _fits_into_memory(self) -> bool:
-        if perf_counter() >= self._check_memory_at:
-            self._check_memory_at = perf_counter() + MEMORY_CHECK_SECONDS
-            self._fits = self._file.count_pages() * self._file.page_bytes <= find_page_cache_bytes()
-        return self._fits
 
     def _open_tree(self, txn: Any, name: bytes) -> Tree:
         """In a write transaction, this is the tree of the last commit."""

@@ -72,8 +72,8 @@ class StoreVersion:
         `map_size` is a wish, see map_size.py. A reader maps only the file. `has_checksums` never comes from
         the file itself: corruption must not turn the verification off.
 
-        A version that `is_serving` clients is mapped for random access (prefetch.py). The others are read as a whole,
-        partly by LMDB itself, so they keep the kernel's read-ahead.
+        A version that `is_serving` clients may be mapped for random access (prefetch.py). The others are read as a
+        whole, partly by LMDB itself, so they always keep the kernel's read-ahead.
         """
         self.path = path
         self.pins = 0  # Read transactions besides the backend's own; a replaced version is closed when there are none.
@@ -81,7 +81,6 @@ class StoreVersion:
         # The totals that a new transaction may see: those of the last commit, and of the one in flight.
         self.expected_totals: list[bytes] = []
         self.checksums_db: Any = None
-        is_random = is_serving and system.IS_LINUX  # other systems have no `system.prefetch`
         file_format = read_format(path)
         if file_format not in ENGINES:
             raise TooNew(f"{path} has LMDB's file format {file_format}, which this program does not read")
@@ -100,13 +99,12 @@ class StoreVersion:
                 mode=0o600,
                 readonly=readonly,
                 lock=is_shared,
-                readahead=not is_random,
             )
             try:
                 self._open_databases(is_new=not file_bytes, has_checksums=has_checksums)
                 self.pages = PageFile(path)  # later, the path may name another version
                 self.slack = Slack(self.pages)
-                self.prefetcher = Prefetcher(self.pages, is_enabled=is_random)
+                self.prefetcher = Prefetcher(self.pages, is_enabled=is_serving and system.IS_LINUX)
             except BaseException:
                 self.env.close()
                 raise
@@ -193,6 +191,7 @@ class StoreVersion:
         assert not self.pins
         self.env.set_mapsize(size)
         self._map_bytes = size
+        self.prefetcher.on_new_map()
 
     def close(self) -> None:
         """Close the environment. No transaction may be open."""

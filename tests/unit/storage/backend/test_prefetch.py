@@ -4,9 +4,11 @@ import ctypes
 import mmap
 import os
 import random
+import re
 import resource
 import shutil
 import time
+from collections import UserList
 from contextlib import closing, contextmanager
 from pathlib import Path
 from types import SimpleNamespace
@@ -22,8 +24,10 @@ from etcdkit.state.mvcc.range_chunks import chunk_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.layers import DISK_READS_MAX
+from etcdkit.storage.backend.prefetch import DISK_CHECK_SECONDS
 from etcdkit.storage.schema.buckets import KEY
 from etcdkit.storage.schema.revisions import encode_revision
+from tests.patience import wait_until
 
 pytestmark = pytest.mark.skipif(not system.IS_LINUX, reason="only Linux maps the store for random access")
 
@@ -95,6 +99,62 @@ def defragment(backend):
         time.sleep(0.01)
 
 
+def set_page_cache(store, monkeypatch, *, stores):
+    size = int(stores * store.backend.version.path.stat().st_size)
+    monkeypatch.setattr(memory_limit, "find_memory_limit", lambda process: None)
+    monkeypatch.setattr(memory_limit, "_read_size", lambda path, field: size)
+
+
+def is_mapped_for_random_access(store):
+    following = Path("/proc/self/smaps").read_text().partition(f"{store.backend.version.path.resolve()}\n")[2]
+    return "rr" in re.search("VmFlags:.*", following)[0].split()
+
+
+def look_up_until(store, *, is_random):
+    def has_changed():
+        with cold(store):
+            assert store.backend.get(KEY, RECORDS[0])
+            store.backend.poll(time.monotonic())
+        return is_mapped_for_random_access(store) == is_random
+
+    wait_until(has_changed, "the map to change")
+
+
+def test_the_map_follows_the_memory(store, monkeypatch):
+    assert is_mapped_for_random_access(store)
+    set_page_cache(store, monkeypatch, stores=3)
+    look_up_until(store, is_random=False)
+    set_page_cache(store, monkeypatch, stores=1.5)
+    look_up_until(store, is_random=True)
+
+
+def test_random_access_outlasts_a_new_map(store):
+    defragment(store.backend)
+    assert is_mapped_for_random_access(store)
+
+    store.backend._reader.close()
+    store.backend.version.resize_map(1 << 30)
+    store.backend._renew_reader()
+    assert is_mapped_for_random_access(store)
+
+
+def test_with_read_ahead_a_step_ends_at_the_disk_and_nothing_is_prefetched(store, monkeypatch, hints):
+    class SlowRecords(UserList):
+        def __iter__(self):
+            for record in self.data:
+                time.sleep(2 * DISK_CHECK_SECONDS)
+                yield record
+
+    set_page_cache(store, monkeypatch, stores=3)
+    look_up_until(store, is_random=False)
+    hints.clear()
+    with cold(store):
+        assert len(store.backend.get_records(SlowRecords(RECORDS[:6]))) == 1
+        store.backend.scan(KEY, b"", None)
+
+    assert not hints
+
+
 def test_scattered_records_cost_only_their_own_pages(store):
     records = RECORDS[::-30]
     with cold(store) as disk:
@@ -126,7 +186,8 @@ def test_a_streamed_range_pauses_inside_a_cold_chunk(store):
 def test_neighbours_are_prefetched(store, monkeypatch, reason):
     records = RECORDS
     if reason == "fits into memory":
-        monkeypatch.undo()
+        set_page_cache(store, monkeypatch, stores=1.5)
+        store.backend.version.prefetcher.on_new_map()
         records = RECORDS[::-1]
     with cold(store) as disk:
         for record in records:

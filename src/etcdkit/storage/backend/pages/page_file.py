@@ -108,6 +108,9 @@ class PageFile:
     def prefetch(self, number: int, count: int = 1) -> None:
         system.prefetch(self._descriptor, number * self.page_bytes, count * self.page_bytes)
 
+    def advise_maps(self, *, is_random: bool) -> bool:
+        return system.advise_maps(self._descriptor, is_random=is_random)
+
     def read_raw(self, number: int, count: int = 1) -> bytes:
         return self._read(number * self.page_bytes, count * self.page_bytes)
 

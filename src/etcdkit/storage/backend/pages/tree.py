@@ -7,7 +7,6 @@ raises no error.
 from __future__ import annotations
 
 import random
-import struct
 from bisect import bisect_left, bisect_right
 from collections.abc import Generator, Iterator
 from functools import partial
@@ -39,11 +38,11 @@ class Tree:
 
     def __init__(self, file: PageFile, record: bytes) -> None:
         self._file = file
-        self._depth = min(_number(record[6:8]), _DEPTH_MAX)
-        self.leaves = _number(record[16:24])
-        self.value_pages = _number(record[24:32])
-        self.records = _number(record[32:40])
-        self._root = _number(record[40:48])
+        self._depth = min(_number(record, 6, 2), _DEPTH_MAX)
+        self.leaves = _number(record, 16, 8)
+        self.value_pages = _number(record, 24, 8)
+        self.records = _number(record, 32, 8)
+        self._root = _number(record, 40, 8)
         self._kept: dict[int, bytes] = {}
 
     def split_by_leaf(self, keys: list[bytes]) -> Iterator[int]:
@@ -78,27 +77,22 @@ class Tree:
             else:
                 yield from self._iterate_leaves(_child_at(page, offset), depth - 1, start)
 
-    def read_leaf(self, number: int, start: bytes) -> tuple[int, Iterator[tuple[int, range]]]:
-        """Return how many records a leaf has from `start` on, and position and pages of the values outside of it."""
+    def read_leaf(self, number: int, start: bytes) -> tuple[int, Iterator[tuple[int, int, int]]]:
+        """Return how many records a leaf has from `start` on, and their `_iterate_values`."""
         page = self._read(number)
         offsets = node_offsets(page) if kind_of(page) == LEAF else ()
         if not offsets or max(offsets) + NODE_BYTES > len(page):
             return 0, iter(())
         if start:
             offsets = offsets[bisect_left(offsets, start, key=partial(_key_at, page)) :]
-        values = (
-            (position, _value_pages_at(page, offset))
-            for position, offset in enumerate(offsets)
-            if page[offset + _FLAGS_AT] & BIG_DATA
-        )
-        return len(offsets), values
+        return len(offsets), _iterate_values(page, offsets)
 
     def find_pages(self, key: bytes) -> range:
         """Return the pages that hold the value of a key: its own, or its leaf."""
         leaf = next(self.iterate_leaves(key), 0)
         _, values = self.read_leaf(leaf, key)
-        position, pages = next(values, (-1, range(0)))
-        return pages if position == 0 else range(leaf, leaf + 1)
+        position, first, end = next(values, (-1, 0, 0))
+        return range(first, end) if position == 0 else range(leaf, leaf + 1)
 
     def keep_edges(self) -> None:
         """Copy the pages that lead to the first and the last key: only they change between compactions.
@@ -169,19 +163,25 @@ def _choose_places(stretch: int) -> Iterator[int]:
 
 def _key_at(page: bytes, offset: int) -> bytes:
     start = offset + NODE_BYTES
-    return page[start : start + _number(page[start - 2 : start])]
+    return page[start : start + _number(page, start - 2, 2)]
 
 
-def _value_pages_at(page: bytes, offset: int) -> range:
-    size, _, key_bytes = struct.unpack_from("<IHH", page, offset)
-    pointer = offset + NODE_BYTES + key_bytes
-    first = _number(page[pointer : pointer + 6])
-    return range(first, first + (HEADER_BYTES + size - 1) // len(page) + 1)
+def _iterate_values(page: bytes, offsets: tuple[int, ...]) -> Iterator[tuple[int, int, int]]:
+    """Yield the position, the first page and the end page of each value that is outside of its leaf."""
+    for position, offset in enumerate(offsets):
+        if page[offset + _FLAGS_AT] & BIG_DATA:
+            size, key_bytes = _number(page, offset, 4), _number(page, offset + NODE_BYTES - 2, 2)
+            first = _number(page, offset + NODE_BYTES + key_bytes, 6)
+            yield position, first, first + (HEADER_BYTES + size - 1) // len(page) + 1
 
 
 def _child_at(page: bytes, offset: int) -> int:
-    return _number(page[offset : offset + 6])
+    return _number(page, offset, 6)
 
 
-def _number(field: bytes) -> int:
-    return int.from_bytes(field, "little")
+def _number(data: bytes, start: int, size: int) -> int:
+    """Return a little-endian number. Compiled, this loop is much faster than `int.from_bytes`."""
+    number = 0
+    for at in range(min(start + size, len(data)) - 1, start - 1, -1):
+        number = number << 8 | data[at]
+    return number
