@@ -43,7 +43,8 @@ def note_large_records(items: list[Any], prefetcher: Prefetcher) -> None:
     for item in items:
         value: bytes | None = item[1]
         if value is None:
-            large.pop(item[0], None)
+            if item[0] in large:
+                del large[item[0]]
         elif len(value) >= LARGE_VALUE_BYTES:
             large.setdefault(item[0], None)
 

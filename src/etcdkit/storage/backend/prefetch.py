@@ -22,6 +22,8 @@ from itertools import islice
 from time import perf_counter
 from typing import Any, Final
 
+from sortedcontainers import SortedDict
+
 from etcdkit.base import system
 from etcdkit.base.memory_limit import find_page_cache_bytes
 from etcdkit.storage.backend.pages.page_file import PageFile
@@ -67,8 +69,8 @@ class Prefetcher:
         self.is_enabled = is_enabled
         self.disk_reads = 0  # How many look-ups and chunks have read from the disk.
         # LMDB tells the size of a value only after reading it, so scans and commits note the large records here.
-        # The first look-up adds the pages, which never move within a store version.
-        self.large_records: dict[bytes, range | None] = {}
+        # The first look-up replaces None by the range of pages, which never move within a store version.
+        self.large_records = SortedDict()
         self._disk_input = system.count_disk_input()
         self._cold_rounds = 0
         self.cold_look_ups = 0  # How many more look-ups should call `load_cold`.
@@ -134,14 +136,21 @@ class Prefetcher:
 
     # -- scans
 
-    def prepare_scan(self, txn: Any, name: bytes, start: bytes) -> int:
-        """Call `load_ahead` if the store is cold; otherwise return 0."""
-        if not self._cold_rounds or not self.is_random:
+    def prepare_scan(self, txn: Any, name: bytes, start: bytes, size: int) -> int:
+        """Call `load_ahead` if the store is cold, or the next `size` records may have a large one; else return 0."""
+        if not self.is_random:
             return 0
-        self._cold_rounds -= 1
+        if self._cold_rounds:
+            self._cold_rounds -= 1
+        elif name != _RECORDS or not self._is_large_near(start, size):
+            return 0
         count = self.load_ahead(txn, name, start)
         self._has_read_disk()
         return count
+
+    def _is_large_near(self, start: bytes, revisions: int) -> bool:
+        following: bytes | None = next(self.large_records.irange(start), None)
+        return following is not None and int.from_bytes(following[:8]) - int.from_bytes(start[:8]) <= revisions
 
     def load_ahead(self, txn: Any, name: bytes, start: bytes) -> int:
         """Prefetch the records from `start` on, and return after how many to call again. It waits only for leaves."""
@@ -161,6 +170,21 @@ class Prefetcher:
                     return count + position + 1
             count += records
         return count
+
+    def peek_keys(self, txn: Any, name: bytes, start: bytes, count: int) -> list[bytes]:
+        """Return unverified keys from `start` on, read from the leaves alone; none if few values have own pages."""
+        tree = self._open_tree(txn, name)
+        if not self.is_enabled or tree.value_pages <= tree.leaves:
+            return []
+        keys: list[bytes] = []
+        for leaf in islice(tree.iterate_leaves(start), count + 1):
+            began = perf_counter()
+            keys += tree.read_keys(leaf, start)
+            if len(keys) >= count:
+                break
+            if self.has_waited(began) and self.is_random and keys:
+                self._load_leaves(tree, keys[-1])
+        return keys[:count]
 
     def _load_leaves(self, tree: Tree, start: bytes) -> list[int]:
         leaves: list[int] = []

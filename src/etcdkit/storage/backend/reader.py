@@ -116,7 +116,7 @@ class BackendReader:
         items = cursor.iternext(True, True) if cursor.set_range(start) else iter(())
         prefetched = 0  # records from `start` on
         while True:
-            prefetched = prefetched or prefetcher.prepare_scan(self.txn, name, start)
+            prefetched = prefetched or prefetcher.prepare_scan(self.txn, name, start, size)
             chunk = take_chunk(items, min(size, prefetched or size), prefetcher)
             if not chunk:
                 return

@@ -24,7 +24,7 @@ from etcdkit.state.mvcc.range_chunks import chunk_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.layers import DISK_READS_MAX
-from etcdkit.storage.backend.prefetch import DISK_CHECK_SECONDS
+from etcdkit.storage.backend.prefetch import COLD_ROUNDS, DISK_CHECK_SECONDS
 from etcdkit.storage.schema.buckets import KEY
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.patience import wait_until
@@ -74,8 +74,8 @@ def hints(store, monkeypatch):
 
 
 @contextmanager
-def cold(store):
-    """Evict the store's file. Afterwards, the result has the pages that were read, and the waits for them."""
+def cold(store, pages=range(0)):
+    """Evict the file, or `pages` of it. Afterwards, the result has the pages that were read, and the waits for them."""
     path = store.backend.version.path.resolve()
     for line in Path("/proc/self/maps").read_text().splitlines():
         if line.endswith(str(path)):  # the kernel keeps pages that are mapped
@@ -83,7 +83,7 @@ def cold(store):
             ctypes.CDLL(None).madvise(ctypes.c_void_p(start), ctypes.c_size_t(end - start), mmap.MADV_DONTNEED)
     with path.open("rb") as file:
         os.fsync(file.fileno())
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        os.posix_fadvise(file.fileno(), pages.start * PAGE, len(pages) * PAGE, os.POSIX_FADV_DONTNEED)
     disk, before = SimpleNamespace(), resource.getrusage(resource.RUSAGE_SELF)
     yield disk
     after = resource.getrusage(resource.RUSAGE_SELF)
@@ -210,6 +210,30 @@ def test_a_large_value_is_not_read_page_by_page(store, after):
 
     assert disk.waits < 100
     assert disk.pages < 250
+
+
+def test_a_scan_does_not_read_its_first_cold_value_page_by_page(store):
+    backend, record = store.backend, encode_revision(store.current_revision, 0)
+    with cold(store):
+        backend.get(KEY, record)
+    for _ in range(2 * COLD_ROUNDS):
+        backend.scan(KEY, record, None)
+    with cold(store, backend.version.prefetcher.large_records[record]) as disk:
+        ((_, value),) = backend.scan(KEY, record, None)
+
+    assert LARGE in value
+    assert disk.waits < 100
+
+
+def test_a_scan_does_not_read_the_other_values_of_its_checksum_block(store):
+    for _ in range(60):
+        store.put(b"large", bytes(50 * PAGE))
+    store.backend.end_batch()
+    store.backend.flush()
+    with cold(store) as disk:
+        assert len(store.backend.scan(KEY, encode_revision(store.current_revision, 0), None)) == 1
+
+    assert disk.pages < 200
 
 
 def test_values_of_a_few_pages_are_prefetched_only_while_they_are_cold(store, hints):

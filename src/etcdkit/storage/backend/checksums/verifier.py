@@ -103,8 +103,15 @@ class Verifier:
             raise self.damaged(block.bucket, f"the checksums near {name_record(block.bucket, first)} are outdated")
         return following
 
+    def read_committed_keys(self, block: Block) -> list[bytes]:
+        """As `read_keys`, in a read transaction. It saves a disk read for each cold value that has its own pages."""
+        keys = self._prefetcher.peek_keys(self._txn, buckets.NAMES[block.bucket], block.first, block.count)
+        if len(keys) == block.count and checksum_of_keys(keys) == block.keys_checksum:
+            return keys
+        return self.read_keys(block)
+
     def read_keys(self, block: Block) -> list[bytes]:
-        """Return the keys of a block's records. Their values are not read."""
+        """Return the keys of a block's records. LMDB also reads the first page of each value."""
         keys: list[bytes] = []
         with self._txn.cursor(self._version.dbs[block.bucket]) as cursor:
             began = perf_counter()
@@ -135,7 +142,7 @@ class RangeVerifier:
         self._verifier = verifier
         self._bucket = bucket
         self._block = verifier.read_block(bucket, start)
-        keys = verifier.read_keys(self._block)
+        keys = verifier.read_committed_keys(self._block)
         skipped = bisect_left(keys, start)
         self._first_key = keys[skipped] if skipped < len(keys) else None
         self._expected = self._block.checksums[skipped * CHECKSUM_BYTES :]

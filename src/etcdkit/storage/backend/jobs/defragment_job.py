@@ -156,7 +156,7 @@ def _open_copy(original: StoreVersion, path: Path, map_size: int) -> StoreVersio
             copy = StoreVersion(path, map_size=map_size, has_checksums=original.has_checksums, is_serving=True)
             on_failure.callback(copy.close)
             copy.expected_totals = original.expected_totals[:]
-            copy.prefetcher.large_records = dict.fromkeys(original.prefetcher.large_records)
+            copy.prefetcher.large_records.update(dict.fromkeys(original.prefetcher.large_records))
             BackendReader(copy).close()
             on_failure.pop_all()
     except StoreDamaged as error:

@@ -1,7 +1,7 @@
 """The leaves of one LMDB database: where they are, which keys share one, and how full they are. LMDB does not tell.
 
-The answers only guide prefetching, pace a compaction and estimate a size. So a corrupt page makes them inexact, but
-raises no error.
+The answers only guide prefetching, pace a compaction and estimate a size, or their user verifies them. So a corrupt
+page makes them inexact, but raises no error.
 """
 
 from __future__ import annotations
@@ -86,6 +86,12 @@ class Tree:
         if start:
             offsets = offsets[bisect_left(offsets, start, key=partial(_key_at, page)) :]
         return len(offsets), _iterate_values(page, offsets)
+
+    def read_keys(self, number: int, start: bytes) -> list[bytes]:
+        """Return the keys of a leaf from `start` on."""
+        page = self._read(number)
+        keys = [_key_at(page, offset) for offset in node_offsets(page)] if kind_of(page) == LEAF else []
+        return keys[bisect_left(keys, start) :]
 
     def find_pages(self, key: bytes) -> range:
         """Return the pages that hold the value of a key: its own, or its leaf."""
