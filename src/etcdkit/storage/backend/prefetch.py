@@ -32,8 +32,8 @@ from etcdkit.storage.schema import buckets
 
 # A read that takes less time has not waited for a disk.
 DISK_SECONDS_MIN: Final = 0.000_02
-# With read-ahead, single reads are not timed. The kernel is asked this often instead.
-DISK_CHECK_SECONDS: Final = 0.001
+# With read-ahead, single reads are not timed. The kernel is asked this often instead: about a step of a hash.
+DISK_CHECK_SECONDS: Final = 0.003
 # A store keeps read-ahead up to this share of the page cache. The WAL and other processes need some, too.
 READ_AHEAD_SHARE_MAX: Final = 0.5
 # Scans load whole windows. Cloud disks limit the number of requests, and neighbouring pages are often needed soon.
