@@ -7,6 +7,7 @@ appends the data of every applied entry; the leader can send any state of its hi
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import (
@@ -40,17 +41,18 @@ class NoChance:
         return stop - 1
 
 
-class HistoryStorage(MemoryStorage):
+class HistoryStorage:
     """A log whose snapshot is always the latest applied state."""
 
-    __slots__ = ("history",)
-
     def __init__(self) -> None:
-        super().__init__()
+        self._log = MemoryStorage()  # it is compiled, so it cannot be a base class
         self.history: list[Snapshot] = []
 
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._log, name)
+
     def snapshot(self) -> Snapshot:
-        return self.history[-1] if self.history else super().snapshot()
+        return self.history[-1] if self.history else self._log.snapshot()
 
 
 @dataclass(slots=True)

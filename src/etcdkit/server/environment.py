@@ -11,7 +11,7 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.membership.leader_view import PeerFetch
 from etcdkit.state.mvcc.answer import SLICE_KVS
 from etcdkit.transport.peer import PeerNetwork
@@ -26,7 +26,7 @@ class Environment:
     wall_ns: Callable[[], int]  # time of day, in nanoseconds since 1970
     stopwatch: Callable[[], float]  # seconds, for short durations
     random: random.Random
-    disk: DiskThread  # runs blocking jobs, one after the other
+    disk: DiskJobs  # runs blocking jobs, one after the other
     connect: Callable[[Receiver], PeerNetwork]  # makes the connections to the other members
     fetch: PeerFetch  # sends an HTTP request to another member's peer port
     log: logging.Logger

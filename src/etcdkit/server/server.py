@@ -71,6 +71,7 @@ from etcdkit.server.settings import ServerSettings
 from etcdkit.server.snapshot.snapshots import Snapshots
 from etcdkit.server.state import build_state
 from etcdkit.server.store_trust import StoreTrust
+from etcdkit.server.turn_end import TurnEnd
 from etcdkit.server.upkeep.compaction_policy import Compactor
 from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
 from etcdkit.server.upkeep.schedule import TaskSchedule
@@ -142,6 +143,18 @@ class Server:
         self._build_requests(waiting)
         self._build_v2_and_watches()
         self._build_parts(compactor)
+        self._turn_end = TurnEnd(
+            self.state,
+            raft=self.raft,
+            replay=self.replay,
+            leases=self.leases,
+            reads=self.reads,
+            watches=self.watches,
+            v2_keys=self.v2_keys,
+            apply_wait=self._apply_wait,
+            upkeep=self.upkeep,
+            snapshots=self.snapshots.creator,
+        )
 
     # -- construction
 
@@ -458,24 +471,7 @@ class Server:
 
     def after_turn(self, applied_index: int) -> None:
         """All entries that can be applied now are applied: answer the requests and watches that wait for them."""
-        if self.replay.is_running and self.replay.maybe_end(applied_index):
-            self._listener.on_status_change()
-        if self.leases.waits_for_term and self.raft.applied_term == self.raft.term:
-            self.leases.start_expiry()
-        self.reads.serve_ready(applied_index)
-        if self.store.is_watched:
-            changes = self.store.take_changes()
-            if changes:
-                self.watches.notify(changes)
-                self._listener.write_events()
-        self._listener.flush()
-        if self.state.v2store.watchers.has_woken:
-            self.v2_keys.wake_watchers()
-        self._apply_wait.advance(applied_index)
-        if self.store.is_compacting:
-            self.watches.on_compaction()
-            self.upkeep.compact()
-        self.snapshots.maybe_create(applied_index, self._conf_state)
+        self._turn_end.run(applied_index, self._conf_state, self._listener)
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None:
         # Id 0 means no leader. A change counts once the new leader is known.

@@ -260,7 +260,7 @@ def test_a_stop_puts_everything_on_disk(tmp_path: Path) -> None:
 def test_a_stop_writes_the_snapshot_that_is_due(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with running(tmp_path, snapshot_count=10) as etcd, channel_to(etcd.client_endpoints[0]) as channel:
-            creator = etcd.server.snapshots._creator
+            creator = etcd.server.snapshots.creator
             while creator.last_index == 0:
                 await put(channel, b"a")
         async with running(tmp_path) as etcd:

@@ -21,20 +21,21 @@ from etcdkit.raft.storage import MemoryStorage
 State = dict[int, tuple[int, int, bytes]]  # index -> (term, type, data)
 
 
-class FreshStorage(MemoryStorage):
+class FreshStorage:
     """A log whose snapshot is what the state machine holds now, as etcd sends it.
 
     An older one might not name the member that needs it: it would be refused, again and again.
     """
 
-    __slots__ = ("peer",)
-
     def __init__(self, peer: Peer) -> None:
-        super().__init__()
+        self._log = MemoryStorage()
         self.peer = peer
 
+    def __getattr__(self, name):
+        return getattr(self._log, name)
+
     def kept_snapshot(self) -> Snapshot:
-        return super().snapshot()
+        return self._log.snapshot()
 
     def snapshot(self) -> Snapshot:
         state = self.peer.state

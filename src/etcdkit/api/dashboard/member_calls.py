@@ -27,7 +27,7 @@ from etcdkit.client.rpc.patience import wait_admitted
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.transport.grpc.channel import Channel
-from etcdkit.transport.tls.connection import TlsRefused
+from etcdkit.transport.tls.errors import TlsRefused
 
 MakeContext = Callable[[], ssl.SSLContext]
 Metadata = list[tuple[bytes, bytes]]

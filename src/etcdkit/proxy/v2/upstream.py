@@ -15,7 +15,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from etcdkit.transport.http1.client import ClientConnection, IdleConnections, IncomingAnswer
+from etcdkit.transport.http1.client import IdleConnections, IncomingAnswer
+from etcdkit.transport.http1.client_connection import ClientConnection
 from etcdkit.transport.http1.fetch import connect, server_of, split_url
 from etcdkit.transport.http1.request_head import format_head
 from etcdkit.transport.tls import TlsClient

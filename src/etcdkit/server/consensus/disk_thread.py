@@ -13,7 +13,7 @@ import asyncio
 import queue
 import threading
 from collections.abc import Callable
-from typing import Final
+from typing import Final, Protocol
 
 from etcdkit.transport.gil import yield_to_threads
 
@@ -22,6 +22,19 @@ YIELD_INTERVAL_SECONDS: Final = 0.002
 
 Job = Callable[[], None]
 Done = Callable[[BaseException | None], None]
+
+
+class DiskJobs(Protocol):
+    """A `DiskThread`, or the simulator's replacement. Compiled code accepts no replacement for a compiled class."""
+
+    @property
+    def is_idle(self) -> bool: ...
+
+    def submit(self, job: Job, done: Done) -> None: ...
+
+    async def run(self, job: Job) -> None: ...
+
+    def close(self) -> None: ...
 
 
 class DiskThread:

@@ -34,7 +34,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_PROP, MSG_SNAP
 from etcdkit.raft.errors import ProposalDropped, RaftError
-from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.consensus.effects import Apply, Effects, Write
 from etcdkit.server.consensus.interfaces import (
     EntryApplier,
@@ -79,7 +79,7 @@ class RaftLoop:
         loop: asyncio.AbstractEventLoop,
         raft: RaftNode,
         wal: WriteAheadLog,
-        disk: DiskThread,
+        disk: DiskJobs,
         applier: EntryApplier,
         backend: Commits,
         apply_times: Stopwatch | None = None,

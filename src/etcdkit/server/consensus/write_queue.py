@@ -20,7 +20,7 @@ from typing import Final, Protocol
 
 from etcdkit.base.log import Duration, log_warn
 from etcdkit.pb.raft_values import Entry, HardState
-from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.consensus.effects import Write
 from etcdkit.server.consensus.inline_sync import InlineSync
 from etcdkit.server.consensus.raft_node import RaftNode
@@ -77,7 +77,7 @@ class WriteQueue:
         *,
         raft: RaftNode,
         wal: WriteAheadLog,
-        disk: DiskThread,
+        disk: DiskJobs,
         backend: Commits,
         stopwatch: Callable[[], float],
         install: Callable[[Write], None],

@@ -15,7 +15,7 @@ import logging
 from collections.abc import Callable
 
 from etcdkit.base.log import log_warn
-from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.storage.wal import Wal
 
 
@@ -26,7 +26,7 @@ class Removals:
         self,
         *,
         wal: Wal,
-        disk: DiskThread,
+        disk: DiskJobs,
         member_id: int,
         on_failure: Callable[[BaseException], None],
         log: logging.Logger,

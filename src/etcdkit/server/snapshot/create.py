@@ -6,6 +6,10 @@
 This order is safe if the member crashes. After a WAL record without its file, the member could not start. With a
 backend older than the snapshot, the entries between them would be lost. A file without its WAL record is ignored.
 
+An upgrade or a downgrade of the cluster is followed by a snapshot: after a downgrade, Go's etcd stops if it replays the
+higher version. The log in memory is cut, too: a new member stops if it is sent that version, and Go's 3.6 if it is sent
+a v2 request.
+
 Upstream: EtcdServer.snapshot, storage.SaveSnap.
 """
 
@@ -13,21 +17,38 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from typing import Final
+from typing import Final, Protocol
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import ConfState, Snapshot
-from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.replay import LogReplay
 from etcdkit.server.snapshot.log_compaction import LogCompactor
-from etcdkit.state.v2store import Moment, V2Store
+from etcdkit.state.apply.state_machine import StateMachine
+from etcdkit.state.v2store import Moment
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.snap import Snapshotter
-from etcdkit.storage.wal import SEGMENT_BYTES, Wal, WalSnapshot
+from etcdkit.storage.wal import SEGMENT_BYTES, WalSnapshot
+from etcdkit.storage.wal.encoder import WalBatch
 
 # This bounds the replay at a start, and lets the WAL stay within the default of --max-wals.
 SNAPSHOT_BYTES: Final = 2 * SEGMENT_BYTES
+
+
+class SnapshotWal(Protocol):
+    """What a snapshot needs of `storage.wal.Wal`, or of the simulator's replacement."""
+
+    def encode_commit(self, applied_index: int, /) -> WalBatch | None: ...
+
+    def encode_snapshot(self, snapshot: WalSnapshot, /) -> WalBatch: ...
+
+    def persist(self, batch: WalBatch, /) -> None: ...
+
+    def release_lock_to(self, index: int, /) -> None: ...
+
+    def purge(self, files_max: int, /) -> object: ...
 
 
 class SnapshotCreator:
@@ -41,17 +62,18 @@ class SnapshotCreator:
         max_snapshots: int,
         last_index: int,
         backend: ServerBackend,
-        v2store: V2Store,
-        wal: Wal,
+        state: StateMachine,
+        replay: LogReplay,
+        wal: SnapshotWal,
         snapshotter: Snapshotter,
         raft: RaftNode,
         log_compactor: LogCompactor,
-        disk: DiskThread,
+        disk: DiskJobs,
         on_failure: Callable[[BaseException], None],
         log: logging.Logger,
-        schedule: Callable[[], None] = lambda: None,
+        schedule: Callable[[], None],
     ) -> None:
-        """`schedule` starts another turn, which calls `poll`. Without it, a save in steps waits for other events."""
+        """`schedule` starts another turn, which calls `maybe_create`."""
         self._snapshot_count = snapshot_count
         self._max_wals = max_wals
         self._max_snapshots = max_snapshots
@@ -59,7 +81,11 @@ class SnapshotCreator:
         self._last_bytes = 0  # the applied bytes at that snapshot
         self._is_for_bytes_only = False
         self._backend = backend
-        self._v2store = v2store
+        self._v2store = state.v2store
+        self._membership = state.membership
+        self._applier = state.applier
+        self._replay = replay
+        self._cut_index = 0  # the log up to here is of another cluster version, and is removed after the snapshot
         self._wal = wal
         self._snapshotter = snapshotter
         self._raft = raft
@@ -73,7 +99,25 @@ class SnapshotCreator:
         self.is_busy = False  # a snapshot was begun and is not on disk yet
         self.is_wanted = False  # the next snapshot does not wait for `snapshot_count`
 
-    def consider(self, applied_index: int, term: int, conf_state: ConfState) -> None:
+    def maybe_create(self, applied_index: int, conf_state: ConfState) -> None:
+        """Continue with this member's own snapshot, or begin one if it is due. Call it after each turn."""
+        self._log_compactor.count(applied_index)  # also during the replay, whose entries it must read from disk
+        if self._replay.is_running:
+            return
+        membership = self._membership
+        if membership.has_changed_version:
+            self.is_wanted = True
+            self._cut_index = applied_index
+            membership.has_changed_version = False
+        self.consider(applied_index, conf_state)
+        self.poll()
+        self._log_compactor.poll(applied_index, conf_state)
+        # Not earlier, so that a follower that is just behind can catch up.
+        if self._cut_index and not (self.is_busy or self.is_wanted):
+            self._log_compactor.cut(self._cut_index, applied_index, conf_state)
+            self._cut_index = 0
+
+    def consider(self, applied_index: int, conf_state: ConfState) -> None:
         """Begin a snapshot at `applied_index` if one is wanted, or enough entries were applied since the last one."""
         is_due = self.is_wanted or applied_index - self._last_index > self._snapshot_count
         applied_bytes = self._log_compactor.total_bytes
@@ -90,7 +134,7 @@ class SnapshotCreator:
             local_member_snapshot_count=self._snapshot_count,
         )
         self._last_index = applied_index
-        self._waiting = Snapshot(b"", applied_index, term, conf_state)
+        self._waiting = Snapshot(b"", applied_index, self._applier.term, conf_state)
         saved = self._v2store.save()
         if isinstance(saved, bytes):
             self._waiting.data = saved

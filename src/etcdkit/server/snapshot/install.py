@@ -29,7 +29,7 @@ from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import run_in_turns
 from etcdkit.pb.raft_values import HardState, Snapshot
-from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.consensus.effects import Write
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.create import SnapshotCreator
@@ -54,7 +54,7 @@ class SnapshotInstaller:
         backend: ServerBackend,
         snapshotter: Snapshotter,
         wal: Wal,
-        disk: DiskThread,
+        disk: DiskJobs,
         state: StateMachine,
         creator: SnapshotCreator,
         on_restored: Callable[[], None],

@@ -30,7 +30,7 @@ from etcdkit.transport.flow.pool import Reserve
 
 # The log is compacted after so many entries (upstream's memorySnapshotCount), or so many bytes.
 STEP_ENTRIES: Final = 100
-STEP_BYTES: Final = 2 << 20
+STEP_BYTES = 2 << 20  # not Final, so that tests can change it in the compiled module
 # The memory of an entry without its data: the object, its numbers, the head of its bytes.
 ENTRY_BYTES: Final = 150
 # Removed entries that are freed in one turn: 5,000 large transactions at once took 140 ms.

@@ -24,7 +24,7 @@ from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.errors import LogCompacted
 from etcdkit.raft.sizes import payload_size
 from etcdkit.raft.storage import MemoryStorage, SpilledPiece
-from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.storage.maintenance_rules import check_spare_room
 from etcdkit.storage.spill_file import Extent, SpillFile
 
@@ -42,7 +42,7 @@ class LogSpill:
     """The temporary files of one member."""
 
     def __init__(
-        self, storage: MemoryStorage, disk: DiskThread, get_folder: Callable[[], Path], log: logging.Logger
+        self, storage: MemoryStorage, disk: DiskJobs, get_folder: Callable[[], Path], log: logging.Logger
     ) -> None:
         self._storage = storage
         self._disk = disk

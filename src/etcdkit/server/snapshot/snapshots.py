@@ -1,9 +1,4 @@
-"""Snapshots of one member: it creates its own, sends the state to followers, and installs that of a leader.
-
-An upgrade or a downgrade of the cluster is followed by a snapshot: after a downgrade, Go's etcd stops if it replays the
-higher version. The log in memory is cut, too: a new member stops if it is sent that version, and Go's 3.6 if it is sent
-a v2 request.
-"""
+"""Snapshots of one member: it creates its own, sends the state to followers, and installs that of a leader."""
 
 from __future__ import annotations
 
@@ -14,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.tasks import TaskOwner
-from etcdkit.pb.raft_values import ConfState, Message
+from etcdkit.pb.raft_values import Message
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.consensus.effects import Write
@@ -60,7 +55,6 @@ class Snapshots:
         on_restored: Callable[[], None],
     ) -> None:
         """`on_restored` is called after a snapshot of the leader replaced the state."""
-        self._state = state
         self._replay = replay
         self._tasks = tasks
         self.installing = 0  # received snapshots that are being installed
@@ -81,18 +75,17 @@ class Snapshots:
             raft_storage, environment.disk, lambda: Path(recovered.snapshotter.directory), environment.log
         )
         self._log_compactor = self._make_compactor(environment, reserve, backend, raft_storage, raft_loop)
-        self._creator = _make_creator(
-            environment, settings, recovered, backend, state, raft, raft_loop, self._log_compactor
+        self.creator = _make_creator(
+            environment, settings, recovered, backend, state, raft, raft_loop, replay, self._log_compactor
         )
-        self._creator.is_wanted = recovered.is_snapshot_unsaved
-        self._cut_index = 0  # the log up to here is of another cluster version, and is removed after the snapshot
+        self.creator.is_wanted = recovered.is_snapshot_unsaved
         self._installer = SnapshotInstaller(
             backend=backend,
             snapshotter=recovered.snapshotter,
             wal=recovered.wal,
             disk=environment.disk,
             state=state,
-            creator=self._creator,
+            creator=self.creator,
             on_restored=on_restored,
             log=environment.log,
         )
@@ -123,28 +116,11 @@ class Snapshots:
     @property
     def is_busy(self) -> bool:
         """Whether this member's own snapshot is due or was begun, and is not on disk yet."""
-        return self._creator.is_busy or (self._creator.is_wanted and not self._replay.is_running)
+        return self.creator.is_busy or (self.creator.is_wanted and not self._replay.is_running)
 
     def is_copying(self) -> bool:
         """Return whether the state is being copied to a follower."""
         return self._sender.is_copying()
-
-    def maybe_create(self, applied_index: int, conf_state: ConfState) -> None:
-        """Continue with this member's own snapshot, or begin one if it is due. Call it after each turn."""
-        self._log_compactor.count(applied_index)  # also during the replay, whose entries it must read from disk
-        if self._replay.is_running:
-            return
-        membership = self._state.membership
-        if membership.has_changed_version:
-            self._creator.is_wanted = True
-            self._cut_index = applied_index
-            membership.has_changed_version = False
-        self._creator.consider(applied_index, self._state.applier.term, conf_state)
-        self._creator.poll()
-        self._log_compactor.poll(applied_index, conf_state)
-        if self._cut_index and not self.is_busy:  # not earlier, so that a follower that is just behind can catch up
-            self._log_compactor.cut(self._cut_index, applied_index, conf_state)
-            self._cut_index = 0
 
     async def export(self, message: Message, *, is_native: bool) -> ExportStream:
         """See `SnapshotSender.export`."""
@@ -160,7 +136,7 @@ class Snapshots:
 
     def purge(self) -> None:
         """Remove the oldest files beyond --max-wals and --max-snapshots, and entries that no follower needs."""
-        self._creator.purge()
+        self.creator.purge()
         self._sender.forget_caught_up(self._catchup_entries)
         self._log_compactor.recheck_spilled()
 
@@ -196,6 +172,7 @@ def _make_creator(
     state: StateMachine,
     raft: RaftNode,
     raft_loop: RaftLoop,
+    replay: LogReplay,
     log_compactor: LogCompactor,
 ) -> SnapshotCreator:
     return SnapshotCreator(
@@ -204,7 +181,8 @@ def _make_creator(
         max_snapshots=settings.max_snapshots,
         last_index=recovered.snapshot.index,
         backend=backend,
-        v2store=state.v2store,
+        state=state,
+        replay=replay,
         wal=recovered.wal,
         snapshotter=recovered.snapshotter,
         raft=raft,

@@ -29,10 +29,11 @@ OUTBOX_BYTES_HIGH: Final = 1 << 20
 # The limit of an outbox. Only a single larger response may exceed it.
 OUTBOX_BYTES_MAX: Final = 4 << 20
 
+# The next two are not Final, so that tests can change them in the compiled module.
 # Bodies that join several events are made for each watcher group: at most about this many bytes at a time.
-JOINED_BYTES_MAX: Final = 16 << 20
+JOINED_BYTES_MAX = 16 << 20
 # The previous values that one delivery loads for all watcher groups: at most about this many bytes.
-PREVIOUS_BYTES_MAX: Final = 16 << 20
+PREVIOUS_BYTES_MAX = 16 << 20
 
 assert OUTBOX_BYTES_HIGH < OUTBOX_BYTES_MAX
 
@@ -95,7 +96,7 @@ class Delivery:
         for watched, events in self._index.match(changes).items():
             # Copies, because watchers may be detached from the index during the loop.
             for bits, buckets in tuple(watched.variants.items()):
-                if joined_bytes > JOINED_BYTES_MAX and len(events) > 1:
+                if len(events) > 1 and joined_bytes > JOINED_BYTES_MAX:
                     self._defer(buckets, events[0].revision, batch)
                     continue
                 if bits & PREV_KV and len(changes) > 1:

@@ -33,9 +33,9 @@ class Worker:
         self._is_busy = False  # Invariant: True from submit to take_result.
         self._result: Any = None
         self._error: BaseException | None = None
-        self._thread = threading.Thread(target=self._run, name="etcdkit-backend", daemon=True)
+        self._runner = threading.Thread(target=self._run, name="etcdkit-backend", daemon=True)
         try:
-            self._thread.start()
+            self._runner.start()
         except RuntimeError as error:
             raise OSError(errno.EAGAIN, str(error)) from error
 
@@ -76,7 +76,7 @@ class Worker:
     def close(self) -> None:
         """End the thread after the task in progress."""
         self._tasks.put(None)
-        self._thread.join()
+        self._runner.join()
 
     def _run(self) -> None:
         while (task := self._tasks.get()) is not None:

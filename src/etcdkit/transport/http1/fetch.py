@@ -25,7 +25,8 @@ from urllib.parse import SplitResult, unquote, urlsplit
 
 from etcdkit.base.urls import SOCKET_SCHEMES, Url, join_host_port
 from etcdkit.transport.host_names import connect_tcp
-from etcdkit.transport.http1.client import ClientConnection, IdleConnections, IncomingAnswer
+from etcdkit.transport.http1.client import IdleConnections, IncomingAnswer
+from etcdkit.transport.http1.client_connection import ClientConnection
 from etcdkit.transport.http1.message import HttpAnswer, HttpFailed
 from etcdkit.transport.http1.request_head import format_head
 from etcdkit.transport.tls import TlsClient

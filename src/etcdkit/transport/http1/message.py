@@ -4,7 +4,7 @@
     while not parser.is_complete:                     # or until the end, if `ends_with_connection`
         body += parser.feed(connection.receive())
 
-`http1.client` uses it. httptools would keep any amount, so the parser limits what an answer may cost.
+`http1.client_connection` uses it. httptools would keep any amount, so the parser limits what an answer may cost.
 """
 
 from __future__ import annotations
@@ -15,16 +15,13 @@ from typing import Final
 import httptools
 
 from etcdkit.transport.http1.request_head import HttpAnswer as HttpAnswer
+from etcdkit.transport.http1.request_head import HttpFailed as HttpFailed
 
 # As much as our own server takes (transport.http1.server).
 HEAD_BYTES_MAX: Final = 64 * 1024
 # A chunk of one byte costs six: legal, and as bad as it may get.
 OVERHEAD_PER_BODY_BYTE: Final = 8
 CUT_OFF_TEXT: Final = "unexpected EOF: the connection was closed before the answer was complete"
-
-
-class HttpFailed(OSError):
-    """The other side answered with what is no HTTP, or with too much of it; or the URL is none that can be asked."""
 
 
 class AnswerParser:
@@ -62,7 +59,7 @@ class AnswerParser:
         self._body_bytes += len(body)
         self._overhead_bytes_left += (1 + OVERHEAD_PER_BODY_BYTE) * len(body) - len(data)
         if self._body_bytes > self._body_bytes_max:
-            raise HttpFailed(f"the body of an answer is longer than {self._body_bytes_max} bytes")
+            raise HttpFailed(f"the body of an answer is longer than {self._body_bytes_max:.0f} bytes")
         if self._overhead_bytes_left < 0 and not self.is_complete:
             if not self.has_head:
                 raise HttpFailed("the head of an answer is longer than allowed")

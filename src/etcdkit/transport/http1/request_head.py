@@ -6,6 +6,10 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 
+class HttpFailed(OSError):
+    """The other side answered with what is no HTTP, or with too much of it; or the URL is none that can be asked."""
+
+
 class HttpAnswer(NamedTuple):
     """A whole answer."""
 

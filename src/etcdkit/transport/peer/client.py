@@ -17,7 +17,8 @@ from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.urls import Url
-from etcdkit.transport.http1.client import ClientConnection, IdleConnections, IncomingAnswer
+from etcdkit.transport.http1.client import IdleConnections, IncomingAnswer
+from etcdkit.transport.http1.client_connection import ClientConnection
 from etcdkit.transport.http1.fetch import connect
 from etcdkit.transport.http1.message import HttpAnswer
 from etcdkit.transport.http1.request_head import format_head

@@ -39,6 +39,8 @@ class MessageFilter:
 
     def __init__(self, world: World) -> None:
         self._world = world
+        self._receiver = world.receiver
+        self._own_id = world.identity.member_id
 
     def take(self, message: Message) -> MessageRefusal | None:
         """Give the message to the receiver, drop it, or return why it is refused."""
@@ -46,17 +48,17 @@ class MessageFilter:
         if refusal is not None:
             return refusal
         if is_well_formed(message):
-            self._world.receiver.receive(message)
+            self._receiver.receive(message)
         else:
             self._log("dropped a malformed Raft message", message)
         return None
 
     def check(self, message: Message) -> MessageRefusal | None:
         """Return why the message is refused, judged by its sender and its addressee alone."""
-        if self._world.receiver.is_removed(message.from_):
+        if self._receiver.is_removed(message.from_):
             self._log("rejected Raft message from removed member", message)
             return REMOVED
-        if message.to != self._world.identity.member_id:
+        if message.to != self._own_id:
             self._log("rejected Raft message to mismatch member", message)
             return NOT_OURS
         return None

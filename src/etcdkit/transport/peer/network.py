@@ -27,10 +27,10 @@ from etcdkit.base.log import log_debug, log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.base.urls import UrlError
 from etcdkit.pb.raft_values import Message
-from etcdkit.raft.constants import MSG_APP, MSG_APP_RESP, NO_MEMBER
+from etcdkit.raft.constants import NO_MEMBER
 from etcdkit.transport.peer.counters import PeerCounters
 from etcdkit.transport.peer.message_filter import MessageFilter
-from etcdkit.transport.peer.peer import Peer, Remote
+from etcdkit.transport.peer.peer import Peer, Remote, group_by_member
 from etcdkit.transport.peer.receiver import Receiver
 from etcdkit.transport.peer.settings import PeerIdentity, Timeouts
 from etcdkit.transport.peer.snapshot_post import SnapshotDatabase
@@ -165,13 +165,10 @@ class PeerNetwork:
 
     def send(self, messages: Sequence[Message]) -> None:
         """Send the messages without waiting. Lost messages raise nothing: their members are reported unreachable."""
-        by_member: dict[int, list[Message]] = {}
-        for message in messages:
-            by_member.setdefault(message.to, []).append(message)
-        for member_id, its_messages in by_member.items():
+        for member_id, its_messages in group_by_member(messages).items():
             target = self._peers.get(member_id) or self._remotes.get(member_id)
             if target is not None:
-                target.send(leave_out_covered(its_messages))
+                target.send(its_messages)
             elif member_id != NO_MEMBER:
                 self.world.report_unsent(its_messages)
                 log_debug(
@@ -231,32 +228,6 @@ class PeerNetwork:
         remote = self._remotes.pop(member_id, None)
         if remote is not None:
             remote.close()
-
-
-def leave_out_covered(messages: list[Message]) -> list[Message]:
-    """Drop messages that a later message of the same batch, to the same member, makes unnecessary.
-
-    acknowledgements   "everything up to this index is on my disk": unnecessary if a later one of the same term has no
-                       smaller index. (etcd sends only the last MsgAppResp of a batch, whatever its content.) A
-                       rejection answers one probe that the leader waits for: each one is sent.
-    appends            without entries, if a later one has the same index: commit indexes never fall.
-    """
-    if len(messages) < 2:
-        return messages
-    kept: list[Message] = []
-    term = index = append_term = append_index = -1
-    for message in reversed(messages):
-        if message.type == MSG_APP_RESP and not message.reject:
-            if message.term == term and message.index <= index:
-                continue
-            term, index = message.term, message.index
-        elif message.type == MSG_APP:
-            if not message.entries and message.term == append_term and message.index == append_index:
-                continue
-            append_term, append_index = message.term, message.index
-        kept.append(message)
-    kept.reverse()
-    return kept
 
 
 def _to_loop(loop: asyncio.AbstractEventLoop) -> Callable[[BaseException], None]:

@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import Message
-from etcdkit.raft.constants import MSG_APP, MSG_PROP, MSG_SNAP
+from etcdkit.raft.constants import MSG_APP, MSG_APP_RESP, MSG_PROP, MSG_SNAP
 from etcdkit.transport.peer.client import ConnectionPool
 from etcdkit.transport.peer.down_check import DownCheck
 from etcdkit.transport.peer.message_filter import MessageFilter, name_of
@@ -68,7 +68,7 @@ class Peer:
         ]
         log_info(world.log, "started remote peer", remote_peer_id=format_id(member_id))
 
-    def send(self, messages: Sequence[Message]) -> None:
+    def send(self, messages: list[Message]) -> None:
         appends = [message for message in messages if message.type == MSG_APP]
         proposals = [message for message in messages if message.type == MSG_PROP]
         others = [message for message in messages if message.type not in (MSG_APP, MSG_PROP)]
@@ -106,7 +106,7 @@ class Peer:
         self.status.close()
         log_info(self._world.log, "stopped remote peer", remote_peer_id=format_id(self.member_id))
 
-    def _send_on(self, kind: StreamKind, messages: Sequence[Message]) -> None:
+    def _send_on(self, kind: StreamKind, messages: list[Message]) -> None:
         writer = self._writers[kind]
         if writer.is_attached:
             count, name = writer.send(messages), kind.name
@@ -115,7 +115,7 @@ class Peer:
         if count < len(messages):
             self._lost(messages[count:], name)
 
-    def _lost(self, messages: Sequence[Message], name: str) -> None:
+    def _lost(self, messages: list[Message], name: str) -> None:
         """A send buffer is full: drop the messages, and log it once."""
         self._world.counters.sent_failures[self.member_id] += len(messages)
         if self.status.is_active:
@@ -143,7 +143,7 @@ class Remote:
         self._pipeline = Pipeline(member_id, world=world, picker=picker, status=None, connections=self._connections)
         self._snapshots = SnapshotPost(member_id, world=world, picker=picker, status=None)
 
-    def send(self, messages: Sequence[Message]) -> None:
+    def send(self, messages: list[Message]) -> None:
         count = _post_all(self._pipeline, messages)
         if count < len(messages):
             self._world.counters.sent_failures[self.member_id] += len(messages) - count
@@ -158,7 +158,41 @@ class Remote:
         self._connections.close()
 
 
-def _post_all(pipeline: Pipeline, messages: Sequence[Message]) -> int:
+def group_by_member(messages: Sequence[Message]) -> dict[int, list[Message]]:
+    """Return the messages that each member must get, in their order."""
+    by_member: dict[int, list[Message]] = {}
+    for message in messages:
+        by_member.setdefault(message.to, []).append(message)
+    return {member_id: leave_out_covered(its_messages) for member_id, its_messages in by_member.items()}
+
+
+def leave_out_covered(messages: list[Message]) -> list[Message]:
+    """Drop messages that a later message of the same batch, to the same member, makes unnecessary.
+
+    acknowledgements   "everything up to this index is on my disk": unnecessary if a later one of the same term has no
+                       smaller index. (etcd sends only the last MsgAppResp of a batch, whatever its content.) A
+                       rejection answers one probe that the leader waits for: each one is sent.
+    appends            without entries, if a later one has the same index: commit indexes never fall.
+    """
+    if len(messages) < 2:
+        return messages
+    kept: list[Message] = []
+    term = index = append_term = append_index = -1
+    for message in reversed(messages):
+        if message.type == MSG_APP_RESP and not message.reject:
+            if message.term == term and message.index <= index:
+                continue
+            term, index = message.term, message.index
+        elif message.type == MSG_APP:
+            if not message.entries and message.term == append_term and message.index == append_index:
+                continue
+            append_term, append_index = message.term, message.index
+        kept.append(message)
+    kept.reverse()
+    return kept
+
+
+def _post_all(pipeline: Pipeline, messages: list[Message]) -> int:
     """Post the messages; return how many were accepted, counted from the first."""
     for count, message in enumerate(messages):
         if not pipeline.post(message):
@@ -166,7 +200,7 @@ def _post_all(pipeline: Pipeline, messages: Sequence[Message]) -> int:
     return len(messages)
 
 
-def _report_lost(world: World, member_id: int, messages: Sequence[Message]) -> None:
+def _report_lost(world: World, member_id: int, messages: list[Message]) -> None:
     world.receiver.report_unreachable(member_id)
     world.report_unsent(messages)
     if any(message.type == MSG_SNAP for message in messages):

@@ -28,7 +28,8 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.urls import Url
 from etcdkit.pb.raft_values import Message
 from etcdkit.storage.native_format import NATIVE_FORMAT
-from etcdkit.transport.http1.client import ClientConnection, IncomingAnswer
+from etcdkit.transport.http1.client import IncomingAnswer
+from etcdkit.transport.http1.client_connection import ClientConnection
 from etcdkit.transport.peer.client import (
     ANSWER_BODY_BYTES_MAX,
     PeerFailure,

@@ -16,21 +16,18 @@ from typing import Final
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.urls import Url
-from etcdkit.raft.constants import MSG_APP
-from etcdkit.transport.http1.client import ClientConnection
-from etcdkit.transport.http1.message import AnswerParser
+from etcdkit.transport.http1.client_connection import ClientConnection
 from etcdkit.transport.peer.client import (
-    ANSWER_BODY_BYTES_MAX,
     PeerFailure,
     RefusedAsRemoved,
     dial,
     request_head,
 )
 from etcdkit.transport.peer.down_check import DownCheck
-from etcdkit.transport.peer.frames import FrameError
 from etcdkit.transport.peer.message_filter import MessageFilter
 from etcdkit.transport.peer.status import PeerStatus
-from etcdkit.transport.peer.stream_kind import MSGAPP_STREAM, StreamKind
+from etcdkit.transport.peer.stream_body import StreamBody
+from etcdkit.transport.peer.stream_kind import StreamKind
 from etcdkit.transport.peer.urls import UrlPicker
 from etcdkit.transport.peer.world import World
 
@@ -172,66 +169,3 @@ class StreamReader:
         if body.status == 412:
             return PeerFailure(body.refusal_text or "precondition failed")
         return PeerFailure(f"unhandled http status {body.status}")
-
-
-class StreamBody:
-    """The answer on one connection. `attached` is done when the peer streams or refuses; `lost` tells why it ended."""
-
-    def __init__(self, kind: StreamKind, member_id: int, *, world: World, message_filter: MessageFilter) -> None:
-        self._member_id = member_id
-        self._world = world
-        self._message_filter = message_filter
-        self._frames = kind.decoder(local=world.identity.member_id, remote=member_id)
-        self._has_appends = kind is MSGAPP_STREAM
-        self._refusal = bytearray()
-        self.attached: asyncio.Future[None] = world.loop.create_future()
-        self.lost: asyncio.Future[Exception] = world.loop.create_future()
-        self.heard_at = world.loop.time()
-        self.headers: dict[str, str] = {}
-        self.status = 0
-
-    @property
-    def refusal_text(self) -> str:
-        return self._refusal.decode("utf-8", "replace").strip()
-
-    def on_head(self, head: AnswerParser) -> None:
-        self.status = head.status
-        self.headers = head.headers
-        self.heard_at = self._world.loop.time()
-        if self.status == 200:
-            self._attach()
-
-    def on_body(self, data: bytes) -> None:
-        if self.lost.done():
-            return
-        if self.status != 200:
-            self._refusal += data
-            if len(self._refusal) > ANSWER_BODY_BYTES_MAX:
-                self._end(PeerFailure("the response is too large"))
-            return
-        self._world.counters.received_bytes[self._member_id] += len(data)
-        self.heard_at = self._world.loop.time()
-        try:
-            messages = self._frames.feed(data)
-        except FrameError as error:
-            self._end(error)
-            return
-        if self._has_appends:
-            self._world.counters.received_appends += sum([message.type == MSG_APP for message in messages])
-        for message in messages:
-            self._message_filter.take_from_stream(message, self._member_id)
-
-    def on_end(self) -> None:
-        self._end(EOFError("EOF"))
-
-    def on_lost(self, error: Exception) -> None:
-        self._end(error)
-
-    def _end(self, error: Exception) -> None:
-        if not self.lost.done():
-            self.lost.set_result(error)
-        self._attach()
-
-    def _attach(self) -> None:
-        if not self.attached.done():
-            self.attached.set_result(None)

@@ -13,7 +13,7 @@ Upstream: rafthttp/stream.go, streamWriter.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Protocol
 
 from etcdkit.base.ids import format_id
@@ -78,7 +78,7 @@ class StreamWriter:
         )
         self._log_info("established TCP streaming connection with remote peer")
 
-    def send(self, messages: Sequence[Message]) -> int:
+    def send(self, messages: list[Message]) -> int:
         """Write the messages; return how many were accepted, counted from the first. The stream must be attached."""
         assert self._stream is not None
         room = self.kind.waiting_bytes_max - self._stream.transport.get_write_buffer_size()

@@ -18,7 +18,7 @@ from functools import partial
 
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.dial.names import Certificate, alternative_names, is_name_valid
-from etcdkit.transport.tls.connection import TlsRefused
+from etcdkit.transport.tls.errors import TlsRefused
 
 
 def check_address(certificate: Certificate, address: str) -> partial[None] | None:

@@ -17,7 +17,7 @@ from etcdkit.transport.dial.aio_handshake import handshake
 from etcdkit.transport.dial.context import WRONG_NAME
 from etcdkit.transport.dial.reasons import is_from_openssl, logged_reason
 from etcdkit.transport.host_names import connect_tcp
-from etcdkit.transport.tls.connection import TlsConnection
+from etcdkit.transport.tls.connection import DialedConnection, TlsConnection
 from etcdkit.transport.tls.credentials import Credentials, TlsFilesError
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
@@ -67,7 +67,7 @@ class TlsClient:
         self, dial: _Dial, seconds: float | None, make: Callable[[], Any], *, ssl: ssl.SSLContext, server_hostname: str
     ) -> None:
         """Like `loop.create_connection`, but with a TlsConnection."""
-        connection = _Opening(self.loop, make, ssl, server_hostname)
+        connection = DialedConnection(self.loop, make, ssl, server_hostname)
         try:
             async with asyncio.timeout(seconds):
                 await dial(lambda: connection)
@@ -77,20 +77,3 @@ class TlsClient:
             raise
         if error is not None:
             raise error if is_from_openssl(error) else HandshakeFailed(logged_reason(error))
-
-
-class _Opening(TlsConnection):
-    def __init__(
-        self, loop: asyncio.AbstractEventLoop, make: Callable[[], Any], context: ssl.SSLContext, host: str
-    ) -> None:
-        super().__init__(loop, make)
-        self.outcome: asyncio.Future[BaseException | None] = loop.create_future()
-        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=host)
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        super().connection_made(transport)
-        self._shake()
-
-    def _ended(self, error: BaseException | None) -> None:
-        if not self.outcome.done():
-            self.outcome.set_result(error)

@@ -34,24 +34,16 @@ _WantRead: Final = ssl.SSLWantReadError
 _Plain: Final = ssl.SSLObject
 # The size limit of a TLS record; OpenSSL returns at most one record at a time.
 READ_BYTES: Final = 16 * 1024
-HANDSHAKE_SECONDS: Final = 10.0
+HANDSHAKE_SECONDS = 10.0  # not Final, so that tests can change it in the compiled module
 
 
-class TlsRefused(ssl.SSLError):
-    """The certificate is valid, but not allowed here. `str()` is for the log.
+class TlsConnection(asyncio.Protocol):
+    """One connection with TLS; see the top of the file. Each side has a subclass.
 
-    It is an SSLError because the event loops' own TLS expects no other error from a handshake.
+    It has the methods of `asyncio.Transport` without inheriting them: a compiled class cannot have a base with slots.
     """
 
-    def __str__(self) -> str:
-        return str(self.args[0])
-
-
-class TlsConnection(asyncio.Protocol, asyncio.Transport):
-    """One connection with TLS; see the top of the file. `server` and `client` have a subclass each."""
-
     def __init__(self, loop: asyncio.AbstractEventLoop, make_app: Callable[[], asyncio.Protocol]) -> None:
-        super().__init__()
         self._loop = loop
         self._make_app = make_app
         self._raw: Any = None  # The asyncio transport of the socket; None before and after the connection.
@@ -72,6 +64,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
 
     def _check(self) -> partial[None] | None:
         """Check the other side's certificate. Raise an SSLError, or return the rest of the check, which blocks."""
+        return None
 
     def _ended(self, error: BaseException | None) -> None:
         """The handshake has ended: with success, or refused, disconnected or timed out."""
@@ -313,3 +306,22 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
             certificate = self._tls.getpeercert()
             return common_name(certificate) if certificate else default
         return default if self._raw is None else self._raw.get_extra_info(name, default)
+
+
+class DialedConnection(TlsConnection):
+    """The client's side. `outcome` gets the error of the handshake, or None."""
+
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, make: Callable[[], Any], context: ssl.SSLContext, host: str
+    ) -> None:
+        super().__init__(loop, make)
+        self.outcome: asyncio.Future[BaseException | None] = loop.create_future()
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=host)
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        self._shake()
+
+    def _ended(self, error: BaseException | None) -> None:
+        if not self.outcome.done():
+            self.outcome.set_result(error)

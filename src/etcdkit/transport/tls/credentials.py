@@ -43,7 +43,7 @@ from etcdkit.transport.dial.context import (
 )
 from etcdkit.transport.dial.names import Certificate, common_name, is_name_valid
 from etcdkit.transport.tls.ciphers import DEFAULT_SUITES, openssl_names
-from etcdkit.transport.tls.connection import TlsRefused
+from etcdkit.transport.tls.errors import TlsRefused
 from etcdkit.transport.tls.files import KeyPair, read_authorities, read_key_pair
 from etcdkit.transport.tls.files import TlsFilesError as TlsFilesError
 from etcdkit.transport.tls.own_certificate import CURES, CertificateFault, find_own_fault, is_sound

@@ -115,8 +115,9 @@ class _LenientSide:
     def read(self, size: int) -> bytes:
         return cast(bytes, self._call(self.inner.recv, size))
 
-    def write(self, data: bytes) -> None:
+    def write(self, data: bytes) -> int:
         self._call(self.inner.sendall, data)
+        return len(data)
 
     def unwrap(self) -> None:
         self._call(self.inner.shutdown)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.log import log_warn
 from etcdkit.base.pem import read_blocks
 from etcdkit.base.x509 import X509Fields
-from etcdkit.transport.tls.connection import TlsRefused
+from etcdkit.transport.tls.errors import TlsRefused
 
 if TYPE_CHECKING:
     from cryptography.x509 import CertificateRevocationList, Name

@@ -23,7 +23,7 @@ from typing import Final
 from etcdkit.base.x509 import CLIENT_AUTH
 from etcdkit.transport.dial.chains import check_chain, read_chains
 from etcdkit.transport.dial.standard_context import StandardContext
-from etcdkit.transport.tls.connection import TlsRefused
+from etcdkit.transport.tls.errors import TlsRefused
 
 # Different client certificates that one context remembers, in about 3 MB. Then it is replaced.
 CERTIFICATES_MAX: Final = 10_000

@@ -20,7 +20,7 @@ class SnapshotFixture:
         self.member = member
         self.failures = recorder.failures
         self.recorder = recorder
-        self.creator = member.snapshots._creator
+        self.creator = member.snapshots.creator
         self.steps: list[str] = []
         self.on_step: Callable[[str], None] = lambda step: None
         member.snapshotter.on_step = self.note
@@ -31,7 +31,7 @@ class SnapshotFixture:
 
     def consider(self) -> None:
         member = self.member
-        self.creator.consider(member.raft.applied_index, member.state.applier.term, member.raft.conf_state)
+        self.creator.consider(member.raft.applied_index, member.raft.conf_state)
 
     async def take_snapshot(self) -> int:
         """Take a snapshot if one is due; return the applied index."""

@@ -97,7 +97,7 @@ def test_a_server_with_other_data_than_its_peers_does_not_start(tmp_path: Path) 
             async with running_server(tmp_path, snapshot_count=3) as (server, _):
                 await server.cluster.reconfiguration.add_member([url], is_learner=True)
                 added_at = server.raft.applied_index
-                while server.snapshots.is_busy or server.snapshots._creator.last_index < added_at:
+                while server.snapshots.is_busy or server.snapshots.creator.last_index < added_at:
                     await server.service.call(kinds.PUT, PutRequest(key=b"a"))
                 revision = server.store.current_revision
                 peer.answer = hash_response(server.store.hash_kv(0), hash_=1)

@@ -7,7 +7,8 @@ import socket
 
 import pytest
 
-from etcdkit.transport.http1.client import ClientConnection, IncomingAnswer
+from etcdkit.transport.http1.client import IncomingAnswer
+from etcdkit.transport.http1.client_connection import ClientConnection
 from etcdkit.transport.http1.message import HttpFailed
 from etcdkit.transport.http1.request_head import format_head
 from tests.unit.event_loop import run

@@ -23,7 +23,8 @@ from etcdkit.raft.constants import (
     MSG_SNAP,
     MSG_STORAGE_APPEND_RESP,
 )
-from etcdkit.transport.peer.network import REMOTES_MAX, leave_out_covered
+from etcdkit.transport.peer.network import REMOTES_MAX
+from etcdkit.transport.peer.peer import leave_out_covered
 from etcdkit.transport.peer.requests import SnapshotUpload
 from tests.exports import BytesDatabase
 from tests.patience import until

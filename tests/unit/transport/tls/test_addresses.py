@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 
 from etcdkit.transport.tls.addresses import check_address, check_in_dns
-from etcdkit.transport.tls.connection import TlsRefused
+from etcdkit.transport.tls.errors import TlsRefused
 
 
 def certificate(*, dns: tuple[str, ...] = (), addresses: tuple[str, ...] = ()) -> dict[str, object]:

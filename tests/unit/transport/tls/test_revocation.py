@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.transport.tls.connection import TlsRefused
+from etcdkit.transport.tls.errors import TlsRefused
 from etcdkit.transport.tls.revocation import RevocationList
 from tests.certificates import Authority
 from tests.unit.transport.tls.secure import kept_log

@@ -1,0 +1,15 @@
+"""The error of the checks that follow a TLS handshake."""
+
+from __future__ import annotations
+
+import ssl
+
+
+class TlsRefused(ssl.SSLError):
+    """The certificate is valid, but not allowed here. `str()` is for the log.
+
+    It is an SSLError because the event loops' own TLS expects no other error from a handshake.
+    """
+
+    def __str__(self) -> str:
+        return str(self.args[0])
