@@ -81,7 +81,8 @@ class RaftLog:
             return known
         if index > self.last_index:
             raise LogUnavailable
-        if index + 1 < self.first_index():
+        snapshot = self.unstable.snapshot
+        if snapshot is not None and index < snapshot.index:
             raise LogCompacted
         return self.storage.term(index)
 

@@ -39,7 +39,7 @@ class Storage(Protocol):
         """Return entries of [lo, hi) within `max_size` bytes, at least one. The caller may change the list."""
 
     def term(self, index: int) -> int:
-        """Return the term of the entry at `index`, which may be the one before the first."""
+        """Return the term of the entry at `index`, which may be the one before the first. Raise a LogError."""
 
     def last_index(self) -> int:
         """Return the index of the last entry, or that of the snapshot if there is none."""

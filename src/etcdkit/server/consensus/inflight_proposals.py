@@ -63,6 +63,10 @@ class InflightProposals:
         """Return whether there are proposals of an earlier term."""
         return self._term < term and bool(self._entries)
 
+    def may_have_lost(self, term: int) -> bool:
+        """Return whether `take_lost` can find anything while raft is in `term`."""
+        return self.is_before(term) or bool(self._due)
+
     def __contains__(self, request_id: int) -> bool:
         return request_id in self._entries
 

@@ -32,7 +32,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.base.isolation import report_failure
 from etcdkit.base.log import silent_logger
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
-from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_PROP, MSG_SNAP
+from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_APP_RESP, MSG_HEARTBEAT_RESP, MSG_PROP, MSG_SNAP
 from etcdkit.raft.errors import ProposalDropped, RaftError
 from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.consensus.effects import Apply, Effects, Write
@@ -178,7 +178,9 @@ class RaftLoop:
             # A message of a removed member, or a proposal while there is no leader. The sender gets no response, as if
             # the message had been lost.
             return
-        self.schedule()
+        # An acknowledgement after the quorum's changes only the progress of its sender, which needs no turn.
+        if message.type not in (MSG_APP_RESP, MSG_HEARTBEAT_RESP) or self._raft.has_effects:
+            self.schedule()
 
     def propose(self, entry: Entry) -> None:
         self._proposals.entries.append(entry)

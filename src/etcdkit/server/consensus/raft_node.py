@@ -254,6 +254,10 @@ class RaftNode:
 
     # -- out
 
+    @property
+    def has_effects(self) -> bool:
+        return self._node.has_ready() or bool(self._durable_responses)
+
     def take_effects(self) -> Effects | None:
         """Return what must be done next, or None if there is nothing to do."""
         if not self._node.has_ready():

@@ -76,9 +76,8 @@ class WaitingProposals:
     def propose(self, requests: Requests) -> None:
         """Give raft this member's proposals, the lost ones first. Raft must accept proposals."""
         raft = self._raft
-        lost = self.inflight.take_lost(raft.applied_term)
-        if lost:
-            self.backlog = lost + self.backlog
+        if self.inflight.may_have_lost(raft.term):
+            self.backlog[:0] = self.inflight.take_lost(raft.applied_term)
         if self.inflight.is_before(raft.term):
             return
         if self.backlog and self._last_retry_id not in self.inflight:

@@ -91,7 +91,6 @@ class Delivery:
     def deliver(self, changes: Sequence[Change], batch: Collection[Stream] | None) -> None:
         """Send `changes` to the attached watchers of the streams in `batch`; None: all streams that are not slow."""
         last = changes[-1].revision if changes else 0
-        head = self.header(last)
         joined_bytes = previous_bytes = 0
         for watched, events in self._index.match(changes).items():
             # Copies, because watchers may be detached from the index during the loop.
@@ -118,7 +117,7 @@ class Delivery:
                 if len(events) > 1:
                     joined_bytes += sum([unit.size for unit in units])
                 if batch is None and len(units) == 1 and len(units[0].pieces) == 1:
-                    self._send_response(buckets, units, head, last)
+                    self._send_response(buckets, units, self.header(last), last)
                 else:
                     self._send_to_group(buckets, units, last, batch)
 

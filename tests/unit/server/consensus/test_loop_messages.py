@@ -14,6 +14,7 @@ from etcdkit.raft.constants import (
     MESSAGE_NAMES,
     MSG_APP,
     MSG_APP_RESP,
+    MSG_HEARTBEAT_RESP,
     MSG_PRE_VOTE_RESP,
     MSG_VOTE_RESP,
 )
@@ -106,6 +107,20 @@ def test_a_new_commit_index_alone_causes_no_write_and_no_message(tmp_path: Path)
 
             assert member.wal.events == ["told 1"]
             assert member.raft.applied_index == last + 1
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("kind", [MSG_APP_RESP, MSG_HEARTBEAT_RESP])
+def test_an_acknowledgement_starts_a_turn_only_if_it_changes_something(tmp_path, kind):
+    async def scenario():
+        async with open_with_other(tmp_path) as (member, recorder):
+            me, term = member.member_id, await lead_other(member)
+            member.raft_loop.receive(Message(kind, me, OTHER, term, index=member.raft.last_index))
+            assert member.raft_loop.is_quiet
+
+            member.raft_loop.receive(Message(kind, me, OTHER, term + 1))
+            await until(lambda: recorder.leaders[-1] == (0, False))
 
     run(scenario())
 
