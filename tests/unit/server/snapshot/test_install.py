@@ -178,7 +178,7 @@ def test_the_snapshot_replaces_the_whole_state(tmp_path: Path, is_native) -> Non
             assert [(one.memberID, one.alarm) for one in member.state.alarms.list_alarms()] == [(ALARMED_ID, 1)]
             assert sorted(one.id for one in member.membership.get_members()) == sorted([own_id, leader.leader_id])
             assert sorted(member.raft.conf_state.voters) == sorted([own_id, leader.leader_id])
-            assert member.snapshots._creator.last_index == leader.snapshot.index
+            assert member.snapshots.creator.last_index == leader.snapshot.index
             assert member.snapshots.installing == 0
 
     run(scenario())

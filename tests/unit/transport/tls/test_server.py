@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import socket
 import ssl
 import threading
@@ -158,7 +159,9 @@ def test_a_handshake_leaves_nothing_for_the_collector(tmp_path: Path) -> None:
                 while not made.served:
                     await asyncio.sleep(0)
             connection = made.served[0].transport
-            assert all(connection is not value for value in vars(connection).values())
+            assert all(
+                connection is not value for value in gc.get_referents(connection, getattr(connection, "__dict__", None))
+            )
             assert not made.server.unfinished
 
     uvloop.run(scenario())
