@@ -81,6 +81,7 @@ nav:
       - deploy/production.md
       - deploy/systemd.md
       - deploy/kubernetes.md
+      - deploy/helm.md
       - deploy/statefulset.md
       - deploy/discovery.md
       - deploy/proxies.md

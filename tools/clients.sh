@@ -3,6 +3,7 @@
 #
 #   tools/clients.sh quick    for `make test`: the etcd 3.4 of Debian 12
 #   tools/clients.sh proxies  for `make client-campaign`: HAProxy and nginx
+#   tools/clients.sh helm     for `make deploy-test`: Helm, with micromamba from conda-forge
 #   tools/clients.sh          all these, Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its etcd 3.5,
 #                             3.6 and 3.7, its benchmark tool, and the scenarios of its raft library
 #
@@ -23,6 +24,7 @@ has() {
     vipmanager) command -v vip-manager || [ -x $folder/usr/bin/vip-manager ] ;;
     haproxy | nginx) PATH=$PATH:$folder/usr/sbin LD_LIBRARY_PATH=$(echo $folder/usr/lib/*-linux-*) "$1" -v ;;
     postgresql) ls /usr/lib/postgresql/*/bin/initdb ;;
+    helm) command -v helm || .clients/helm/bin/helm version ;;
     chromium) command -v chromium ;;
     node) command -v node && command -v npm && timeout 20 npm view etcd3@1.1.2 version ;;
     etcd-*) [ -x ".reference/${1#etcd-}/etcdutl" ] ;;
@@ -43,6 +45,9 @@ get() {
       install postgresql-common || return
       sed -i 's/^#\?create_main_cluster.*/create_main_cluster = false/' /etc/postgresql-common/createcluster.conf
       install postgresql ;;
+    helm)
+      command -v micromamba >/dev/null && micromamba create --quiet --yes --prefix "$PWD/.clients/helm" \
+        --override-channels --channel conda-forge --no-deps kubernetes-helm=4 ;;
     chromium) install chromium ;;
     etcd-*) tools/build_etcd.sh "${1#etcd-}" ;;
     benchmark) tools/build_benchmark.sh ;;
@@ -85,9 +90,11 @@ if [ "${1:-}" = quick ]; then
   provide etcd34
 elif [ "${1:-}" = proxies ]; then
   provide haproxy nginx
+elif [ "${1:-}" = helm ]; then
+  provide helm
 else
   # Go compiles while apt waits for the network and the disk.
   provide etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 benchmark raft-scenarios &
-  provide etcd34 prometheus vipmanager haproxy nginx postgresql chromium node
+  provide etcd34 prometheus vipmanager haproxy nginx postgresql chromium node helm
   wait
 fi

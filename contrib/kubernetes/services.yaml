@@ -1,3 +1,4 @@
+# Rendered from contrib/helm by tools/render_chart.sh.
 # Gives each pod its name, such as etcd-0.etcd.
 apiVersion: v1
 kind: Service

@@ -1,3 +1,4 @@
+# Rendered from contrib/helm by tools/render_chart.sh.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: etcd}
@@ -9,7 +10,7 @@ metadata: {name: etcd}
 spec:
   serviceName: etcd
   replicas: 3
-  podManagementPolicy: Parallel  # the first start needs all three
+  podManagementPolicy: Parallel  # the first start needs all members
   updateStrategy: {type: OnDelete}  # with Parallel, a rolling update can stop a second member while one is down
   selector: {matchLabels: {app: etcd}}
   template:
@@ -31,6 +32,13 @@ spec:
       containers:
         - name: etcd
           image: etcdkit
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+            readOnlyRootFilesystem: true
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
@@ -44,12 +52,8 @@ spec:
             - --listen-client-urls=http://0.0.0.0:2379
             - --advertise-client-urls=http://$(POD).etcd.$(NAMESPACE).svc:2379
           resources:
-            requests: {cpu: 250m, memory: 1Gi}
+            requests: {cpu: "250m", memory: 1Gi}
             limits: {memory: 1Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            capabilities: {drop: [ALL]}
-            readOnlyRootFilesystem: true
           readinessProbe:  # no liveness probe: a member that waits or catches up does not answer
             httpGet: {path: /readyz, port: 2379}
             # Peers can reach a new pod only when DNS caches have dropped its old address, usually after 30 seconds.
@@ -60,8 +64,10 @@ spec:
           lifecycle:
             preStop:  # the Service drops the pod first, so that its clients reconnect to another one
               exec: {command: [sleep, "5"]}
-          volumeMounts: [{name: data, mountPath: /data}, {name: tmp, mountPath: /tmp}]
-      volumes: [{name: tmp, emptyDir: {medium: Memory, sizeLimit: 16Mi}}]
+      volumes:
+        - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 16Mi}}
   volumeClaimTemplates:
     - metadata: {name: data}
-      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 10Gi}}

@@ -1,0 +1,18 @@
+{{- $name := include "etcdkit.name" . -}}
+# Gives each pod its name, such as etcd-0.etcd.
+apiVersion: v1
+kind: Service
+metadata: {name: {{ $name }}}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true  # members must find each other, and themselves, before they are ready
+  selector: {app: {{ $name }}}
+  ports: [{name: client, port: 2379}, {name: peer, port: 2380}]
+---
+# The address for clients. It leads only to ready pods.
+apiVersion: v1
+kind: Service
+metadata: {name: {{ $name }}-client}
+spec:
+  selector: {app: {{ $name }}}
+  ports: [{name: client, port: 2379}]

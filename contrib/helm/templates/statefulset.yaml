@@ -1,0 +1,85 @@
+{{- $name := include "etcdkit.name" . -}}
+{{- $scheme := include "etcdkit.scheme" . -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: {{ $name }}}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: {{ $name }}}}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: {{ $name }}}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ .Values.members }}
+  podManagementPolicy: Parallel  # the first start needs all members
+  updateStrategy: {type: OnDelete}  # with Parallel, a rolling update can stop a second member while one is down
+  selector: {matchLabels: {app: {{ $name }}}}
+  template:
+    metadata: {labels: {app: {{ $name }}}}
+    spec:
+      {{- include "etcdkit.pod" . | nindent 6 }}
+      {{- with .Values.placement.spreadBy }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: {{ . }}, labelSelector: {matchLabels: {app: {{ $name }}}}}
+      {{- end }}
+      containers:
+        - name: etcd
+          {{- include "etcdkit.container" . | nindent 10 }}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            {{- if .Values.tlsSecret }}
+            - {name: ETCDCTL_ENDPOINTS, value: "https://$(POD).{{ $name }}.$(NAMESPACE).svc:2379"}
+            {{- include "etcdkit.etcdctlTls" . | nindent 12 }}
+            {{- end }}
+          {{- if .Values.stopped }}
+            # A restore needs these, so it fails in a pod that runs a member.
+            - {name: PEER_URL, value: "{{ $scheme }}://$(POD).{{ $name }}:2380"}
+            - {name: MEMBERS, value: "{{ include "etcdkit.initialCluster" . }}"}
+          command: [sh, -c, "trap exit TERM; sleep infinity & wait", stopped]
+          {{- end }}
+          args:
+            {{- include "etcdkit.flags" . | nindent 12 }}
+          {{- if .Values.prometheus.monitor }}
+          ports: [{name: metrics, containerPort: 2381}]
+          {{- end }}
+          resources:
+            requests: {cpu: {{ quote .Values.resources.cpu }}, memory: {{ .Values.resources.memory }}}
+            limits: {memory: {{ .Values.resources.memory }}}
+          {{- if and .Values.passwordSecret (not .Values.stopped) }}
+          startupProbe:  # until it succeeds, the pod is not ready
+            exec:
+              command:
+                - sh
+                - -c
+                - |
+                  {{- .Files.Get "files/enable-auth.sh" | trim | nindent 18 }}
+                - enable-auth
+                - {{ $scheme }}://127.0.0.1:2379
+                - /secrets/root/password
+            periodSeconds: 5
+            timeoutSeconds: 60
+            failureThreshold: 1000000  # a member that waits or catches up must not be restarted
+          {{- end }}
+          readinessProbe:  # no liveness probe: a member that waits or catches up does not answer
+            httpGet: {path: /readyz, port: {{ if .Values.tlsSecret }}2381{{ else }}2379{{ end }}}
+            # Peers can reach a new pod only when DNS caches have dropped its old address, usually after 30 seconds.
+            # Until then, an update or a node drain must not stop the next pod.
+            initialDelaySeconds: {{ if eq (int .Values.members) 1 }}0{{ else }}40{{ end }}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          lifecycle:
+            preStop:  # the Service drops the pod first, so that its clients reconnect to another one
+              exec: {command: [sleep, "5"]}
+      volumes:
+        {{- include "etcdkit.volumes" . | nindent 8 }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}

@@ -1,0 +1,31 @@
+# docs/deploy/helm.md explains these values.
+
+image:
+  name: ""  # required: your build of contrib/Containerfile, with its tag
+  pullPolicy: ""
+  pullSecrets: []
+
+members: 3
+resources: {cpu: 1, memory: 1Gi}
+storage: {size: 10Gi, className: ""}
+
+placement:
+  spreadBy: kubernetes.io/hostname
+  nodeSelector: {}
+  tolerations: []
+
+# Flags of etcd, without the dashes. An empty string omits a flag.
+flags:
+  auto-compaction-retention: 1h
+  enable-v2: false
+  quota-backend-bytes: 1073741824
+
+tlsSecret: ""  # with the keys tls.crt, tls.key and ca.crt
+passwordSecret: ""  # with the key password
+
+networkPolicy: {enabled: false, clients: []}
+backup: {claim: "", every: 6h, keep: 28}
+prometheus: {monitor: false, alerts: false, labels: {}}
+
+# For a restore: new pods mount their volumes, but run no member.
+stopped: false

@@ -1,0 +1,197 @@
+"""The Helm chart without Kubernetes: what it renders and refuses, and its startup probe on a real member.
+
+tests/deploy/test_chart.py runs it under a kubelet.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcdkit.embed.settings.flags import parse_arguments
+from tests.certificates import Authority
+from tests.clients.helm import CHART, Refused, read_objects, render, run_helm
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import REPOSITORY, clean_environment, reference_binary, start_reference_etcd
+
+MANIFESTS = REPOSITORY / "contrib/kubernetes"
+PROGRAMS = Path(sys.executable).parent
+CLIENT = {"podSelector": {"matchLabels": {"app": "gateway"}}}
+EVERYTHING = {
+    "image": {"name": "localhost:5000/etcdkit:1", "pullPolicy": "Always", "pullSecrets": ["registry"]},
+    "resources": {"cpu": 0.5, "memory": "3Gi"},
+    "storage": {"size": "20Gi", "className": "fast"},
+    "placement": {"spreadBy": "zone", "nodeSelector": {"disk": "ssd"}, "tolerations": [{"key": "store"}]},
+    "flags": {"quota-backend-bytes": 4 << 30, "max-snapshots": 0, "log-outputs": "a: #b", "enable-v2": ""},
+    "tlsSecret": "tls",
+    "passwordSecret": "root",
+    "networkPolicy": {"enabled": True, "clients": [CLIENT]},
+    "backup": {"claim": "archives"},
+    "prometheus": {"monitor": True, "alerts": True, "labels": {"release": "monitoring"}},
+}
+
+
+@pytest.fixture(scope="module")
+def everything():
+    return render(EVERYTHING, release="cart")
+
+
+def pod_of(workload):
+    return workload["spec"]["template"]["spec"]
+
+
+def read_manifests():
+    files = yaml.safe_load((MANIFESTS / "kustomization.yaml").read_text())["resources"]
+    return read_objects(*((MANIFESTS / file).read_text() for file in files))
+
+
+def test_the_manifests_are_rendered_from_the_chart():
+    values = yaml.safe_load((MANIFESTS / "values.yaml").read_text())
+
+    assert read_manifests() == render(values), "run tools/render_chart.sh"
+
+
+def test_the_manifests_change_nothing_in_a_cluster_of_the_released_ones():
+    assert read_manifests() == read_objects((REPOSITORY / "tests/deploy/statefulset-0.6.yaml").read_text())
+
+
+@pytest.mark.parametrize("values", [{}, EVERYTHING, EVERYTHING | {"stopped": True}])
+def test_lint(values):
+    assert "0 chart(s) failed" in run_helm("lint", "--strict", values=values)
+
+
+@pytest.mark.parametrize("members", [1, 3, 5])
+def test_the_members_meet_the_production_checklist(members):
+    statefulset = render({"members": members, "tlsSecret": "tls", "passwordSecret": "root"})["StatefulSet/etcd"]
+    pod = pod_of(statefulset)
+    flags = parse_arguments(pod["containers"][0]["args"]).values
+
+    assert statefulset["spec"]["replicas"] == members
+    assert flags["initial-cluster"] == ",".join(f"etcd-{n}=https://etcd-{n}.etcd:2380" for n in range(members))
+    assert flags["initial-cluster-token"] == "etcd.shop"
+    assert flags["enable-v2"] is False
+    assert flags["auto-compaction-retention"] == "1h"
+    assert flags["peer-client-cert-auth"] is True
+    (rule,) = pod["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert rule == {"topologyKey": "kubernetes.io/hostname", "labelSelector": statefulset["spec"]["selector"]}
+
+
+def test_values_reach_the_pods_unchanged(everything):
+    statefulset = everything["StatefulSet/cart-etcd"]
+    (member,) = pod_of(statefulset)["containers"]
+    claim = statefulset["spec"]["volumeClaimTemplates"][0]["spec"]
+
+    assert {"--quota-backend-bytes=4294967296", "--max-snapshots=0", "--log-outputs=a: #b"} < set(member["args"])
+    assert "enable-v2" not in str(member["args"])
+    assert member["resources"] == {"requests": {"cpu": "0.5", "memory": "3Gi"}, "limits": {"memory": "3Gi"}}
+    assert (claim["storageClassName"], claim["resources"]["requests"]["storage"]) == ("fast", "20Gi")
+    for pod in map(pod_of, (statefulset, everything["Deployment/cart-etcd-backup"])):
+        assert (pod["nodeSelector"], pod["tolerations"]) == ({"disk": "ssd"}, [{"key": "store"}])
+        assert pod["imagePullSecrets"] == [{"name": "registry"}]
+        assert pod["containers"][0]["image"] == "localhost:5000/etcdkit:1"
+
+
+def test_two_releases_share_no_name(everything):
+    assert all("/cart-etcd" in name for name in everything)
+    assert not re.findall(r"app: etcd|(?<!cart-)etcd-(?:\d|client)|\.etcd\b", yaml.dump(everything))
+
+
+def test_the_network_policy_admits_clients_only_to_the_client_port(everything):
+    members = {"podSelector": everything["StatefulSet/cart-etcd"]["spec"]["selector"]}
+    backup = {"podSelector": everything["Deployment/cart-etcd-backup"]["spec"]["selector"]}
+    policy = everything["NetworkPolicy/cart-etcd"]["spec"]
+
+    assert policy["podSelector"] == members["podSelector"]
+    admitted = {port["port"]: rule.get("from") for rule in policy["ingress"] for port in rule["ports"]}
+    assert admitted == {2379: [members, backup, CLIENT], 2380: [members], 2381: None}
+
+
+def test_prometheus_gets_the_metrics_port_and_the_shipped_alerts():
+    objects = render({"prometheus": EVERYTHING["prometheus"]})
+    monitor, rules, statefulset = (objects[f"{kind}/etcd"] for kind in ("PodMonitor", "PrometheusRule", "StatefulSet"))
+    (member,) = pod_of(statefulset)["containers"]
+    (port,) = member["ports"]
+
+    assert monitor["spec"]["selector"] == statefulset["spec"]["selector"]
+    assert monitor["spec"]["podMetricsEndpoints"][0]["port"] == port["name"]
+    assert f"--listen-metrics-urls=http://0.0.0.0:{port['containerPort']}" in member["args"]
+    assert rules["spec"] == yaml.safe_load((REPOSITORY / "contrib/prometheus/alerts.yml").read_text())
+    assert monitor["metadata"]["labels"] == rules["metadata"]["labels"] == {"release": "monitoring"}
+
+
+@pytest.mark.parametrize(
+    ("values", "named"),
+    [
+        ({"image": {}}, "set image.name"),
+        ({"members": 2}, "members"),
+        ({"password": "secret"}, "password"),
+        ({"resources": {"memory": "512m"}}, "memory"),
+        ({"backup": {"every": "0 3 * * *"}}, "every"),
+        ({"backup": {"keep": 0}}, "keep"),
+        # Kubernetes would drop the unknown field, and admit all pods.
+        ({"networkPolicy": {"clients": [{"podSelector": {"tier": "web"}}]}}, "tier"),
+        ({"flags": {"--log-level": "warn"}}, "--log-level"),
+        ({"flags": {"data-dir": "/tmp"}}, "flags.data-dir conflicts"),
+        ({"flags": {"force-new-cluster": True}}, "flags.force-new-cluster conflicts"),
+        ({"flags": {"peer-client-cert-auth": False}, "tlsSecret": "tls"}, "flags.peer-client-cert-auth conflicts"),
+    ],
+)
+def test_a_wrong_value_is_refused_by_its_name(values, named):
+    with pytest.raises(Refused, match=named):
+        render(values)
+
+
+def test_a_name_that_pods_cannot_have_is_refused():
+    with pytest.raises(Refused, match="at most 52 characters"):
+        render({}, release="a" * 48)
+
+
+def test_the_manual_lists_each_value():
+    page = (REPOSITORY / "docs/deploy/helm.md").read_text()
+    for name, value in yaml.safe_load((CHART / "values.yaml").read_text()).items():
+        is_group = isinstance(value, dict) and name != "flags"
+        for each in [f"{name}.{key}" for key in value] if is_group else [name]:
+            assert f"`{each}`" in page
+
+
+@pytest.mark.parametrize("flags", [[], ["--behave-as=3.7"], ["--client-cert-auth"]], ids=str)
+def test_the_startup_probe_succeeds_only_with_authentication_on(tmp_path, flags):
+    authority = Authority(tmp_path, "ca")
+    pair = authority.issue("member")
+    flags = [*flags, *pair.flags(), f"--trusted-ca-file={authority.cert}", "--bcrypt-cost=4"]
+    settings = {"CACERT": authority.cert, "CERT": pair.cert, "KEY": pair.key}
+    settings |= dict.fromkeys(("DIAL_TIMEOUT", "COMMAND_TIMEOUT"), f"{PATIENCE_SECONDS}s")
+    environment = clean_environment({f"ETCDCTL_{name}": str(value) for name, value in settings.items()})
+    environment["PATH"] = f"{PROGRAMS}:{os.defpath}"
+    password = " -a b:$c'\"\\n"
+
+    def succeeds(*command):
+        return subprocess.run(command, env=environment, check=False).returncode == 0
+
+    def ctl(*arguments):
+        return succeeds(reference_binary("etcdctl"), f"--endpoints={member.client_url}", *arguments)
+
+    def probe(secret):
+        (tmp_path / "password").write_text(secret)
+        return succeeds("sh", CHART / "files/enable-auth.sh", member.client_url, tmp_path / "password")
+
+    options = {"binary": PROGRAMS / "etcd", "client_scheme": "https", "wait": False}
+    with start_reference_etcd(tmp_path, flags=flags, **options) as member:
+        wait_until(lambda: ctl("get", "key"))
+        assert ctl("user", "add", "root:earlier")
+
+        assert not probe("")
+        assert probe(f"{password}\r\n")
+        assert probe("outdated")
+
+        assert not ctl("get", "key")
+        assert ctl(f"--user=root:{password}", "get", "key")
+
+    environment |= {"ETCDCTL_DIAL_TIMEOUT": "10ms", "ETCDCTL_COMMAND_TIMEOUT": "10ms"}
+    assert not probe(password)
