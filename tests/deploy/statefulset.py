@@ -39,6 +39,9 @@ class StatefulSet:
         self._writer = f"writer-{namespace}"  # it runs in the namespace `default`
         self.namespace = namespace
         self.size = 3
+        self.scheme = "http"
+        self.client_environment = {}
+        self._forgotten = set()
         self._folder.mkdir()
         self.kubectl("create", "namespace", namespace)
 
@@ -54,8 +57,8 @@ class StatefulSet:
         file.write_text(text.replace(initial_cluster(3), initial_cluster(size)))
         self._apply_patched("shipped", PATCH + LESS_MEMORY)
 
-    def apply_released(self):
-        shutil.copy(Path(__file__).with_name("statefulset-0.5.0.yaml"), self._folder / "released.yaml")
+    def apply_released(self, release="0.5.0"):
+        shutil.copy(Path(__file__).with_name(f"statefulset-{release}.yaml"), self._folder / "released.yaml")
         self._apply_patched("released.yaml", PATCH)
 
     def _apply_patched(self, resource, patch):
@@ -71,22 +74,26 @@ class StatefulSet:
         """Fail as soon as a container has been restarted, for example after a kill for memory."""
 
         def are_ready():
-            pods = json.loads(self.kubectl("get", "pods", "--output=json"))["items"]
+            pods = json.loads(self.kubectl("get", "pods", "--selector=app=etcd", "--output=json"))["items"]
             containers = [each for pod in pods for each in pod["status"].get("containerStatuses", [])]
             assert not any(each["restartCount"] for each in containers), containers
             return len(pods) == sum(each["ready"] for each in containers) == self.size
 
         wait_until(are_ready, lambda: self.kubectl("describe", "pods"), pause_seconds=3)
 
-    def run_script(self, script):
+    def shell(self, script):
         self._node.run("kubectl", "config", "set-context", "--current", f"--namespace={self.namespace}")
-        self._node.run("bash", "-ec", script)
+        return self._node.run("bash", "-ec", script)
+
+    def run_script(self, script):
+        self.shell(script)
         self.wait_ready()
 
     def start_writer(self, service):
-        self.endpoint = f"{service}.{self.namespace}.svc:2379"
+        self.endpoint = f"{self.scheme}://{service}.{self.namespace}.svc:2379"
         program = Path(__file__).with_name("writer.py").read_text()
         options = (f"--image={IMAGE}", "--image-pull-policy=Never", "--restart=Never")
+        options += tuple(f"--env={name}={value}" for name, value in self.client_environment.items())
         # Without a request, its own wait for a core would count as a stop of writes.
         cpu = {"op": "add", "path": "/spec/containers/0/resources", "value": {"requests": {"cpu": "500m"}}}
         options += ("--override-type=json", f"--overrides={json.dumps([cpu])}")
@@ -109,7 +116,11 @@ class StatefulSet:
     def read_acknowledged(self):
         """Return the time of each key's acknowledgement."""
         lines = [line.split() for line in self._on_writer("logs").splitlines() if line.startswith("acknowledged")]
-        return {key: float(moment) for _, key, moment in lines}
+        return {key: float(moment) for _, key, moment in lines if key not in self._forgotten}
+
+    def forget_writes(self, since, until):
+        """A restore may have undone these."""
+        self._forgotten |= {key for key, moment in self.read_acknowledged().items() if since < moment < until}
 
     def find_longest_stop(self, since):
         end = time.monotonic()
@@ -123,7 +134,7 @@ class StatefulSet:
         acknowledged, members = self.read_acknowledged(), self.read_members()
         assert sorted(members) == [f"etcd-{number}" for number in range(self.size)]
         for name, member in members.items():
-            assert member["clientURLs"] == [f"http://{name}.etcd.{self.namespace}.svc:2379"]
+            assert member["clientURLs"] == [f"{self.scheme}://{name}.etcd.{self.namespace}.svc:2379"]
             stored = self.ctl("get", "written/", "--prefix", "--keys-only", endpoint=member["clientURLs"][0])
             assert not acknowledged.keys() - stored.split(), name
         self.wait_ready()

@@ -1,0 +1,154 @@
+"""Runs contrib/helm with the real image under a kubelet, beside a writer."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import time
+
+import pytest
+
+from tests.clients.helm import need_helm
+from tests.deploy.chart import PAGE, PASSWORD, Release
+from tests.deploy.host import run
+from tests.deploy.node import running_node
+from tests.deploy.test_statefulset import REPLACE_VOLUME, update
+from tests.e2e.page_blocks import shell_blocks
+from tests.patience import wait_until
+from tests.reference import REPOSITORY
+
+V2 = ("exec", "etcd-0", "--", "env", "ETCDCTL_API=2", "etcdctl", "--timeout=1m", "--total-timeout=1m")
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    run(REPOSITORY / "tools/clients.sh", "helm")
+    need_helm()
+    with running_node(tmp_path_factory.mktemp("node")) as node:
+        yield node
+
+
+@pytest.fixture
+def release(node, tmp_path):
+    release = Release(node, f"test-{secrets.token_hex(2)}")
+    yield release
+    release.remove(tmp_path)
+
+
+def check_needs_password(release):
+    with pytest.raises(AssertionError, match="user name is empty"):
+        release.shell("kubectl exec etcd-0 -- etcdctl --dial-timeout=1m --command-timeout=1m get key 2>&1")
+
+
+def renew_certificate(release):
+    pair = release.issue_certificate()
+    release.follow("TLS")
+    wait_until(lambda: release.read_serials() == {pair.serial}, pause_seconds=10)
+    assert release.ask_peer_port("etcd-0", pair)
+    assert not release.ask_peer_port("etcd-0", release.authority.issue("other", hosts=["shop.default.svc"]))
+    release.check_writes()
+
+
+def restore_backup(release):
+    began = time.monotonic()
+    revision = json.loads(release.ctl("put", "marker", "saved", "--write-out=json"))["header"]["revision"]
+
+    def is_saved():
+        names = release.kubectl("exec", "deploy/etcd-backup", "--", "ls", "/data/etcd").split()
+        return any(int(name[:-3].rpartition("-")[2]) >= revision for name in names if name.endswith(".db"))
+
+    wait_until(is_saved, pause_seconds=5)
+    release.kubectl("wait", "pods", "--selector=app=etcd-backup", "--for=condition=Ready", "--timeout=4m")
+    release.follow("Backups")
+    release.ctl("put", "marker", "not saved")
+
+    release.shell(*shell_blocks(PAGE, "Restore"))
+    release.forget_writes(began, time.monotonic())
+    release.wait_ready()
+
+    release.check_writes()
+    assert release.ctl("get", "marker", "--print-value-only") == "saved"
+    check_needs_password(release)
+    revision += 1_000_000_000
+    wait_until(is_saved, "a backup of the restored cluster", pause_seconds=5)
+
+
+def test_the_life_of_a_cluster_with_tls_and_a_password(release):
+    release.prepare_secrets()
+    release.create_claim("archives")
+    release.write_values({"backup": {"claim": "archives", "every": "30s"}, "networkPolicy": {"enabled": True}})
+    release.follow("Install")
+    check_needs_password(release)
+    release.start_writer("etcd-client")
+    release.check_writes()
+
+    for setting in ("members=1", "tlsSecret="):
+        with pytest.raises(AssertionError, match="a restore; see"):
+            release.upgrade(setting)
+    release.follow("Upgrade")
+    update(release)
+    assert release.kubectl("get", "pods", "--output=jsonpath={..args}").count("--log-level=warn") == 3
+
+    renew_certificate(release)
+    restore_backup(release)
+
+    # After the restore, because the members' IDs then no longer follow from the token in their flags.
+    before = release.read_members()
+    release.run_script(REPLACE_VOLUME)
+    release.check_writes()
+    assert [name for name, member in release.read_members().items() if member != before[name]] == ["etcd-1"]
+
+
+def test_one_member_waits_for_its_password_and_grows_to_five(release):
+    release.prepare_secrets()
+    release.write_values({"members": 1})
+    release.size = 1
+    release.shell("echo >password\n" + shell_blocks(PAGE, "Install")[0])
+
+    def count_failed_probes():
+        events = json.loads(release.kubectl("get", "events", "--output=json"))["items"]
+        return sum(event["count"] for event in events if "empty password" in event["message"])
+
+    wait_until(lambda: count_failed_probes() >= 3, pause_seconds=5)
+    endpoints = ("get", "endpointslices", "--selector=kubernetes.io/service-name=etcd-client")
+    assert release.kubectl(*endpoints, "--output=jsonpath={..conditions.ready}") == "false"
+
+    release.kubectl("patch", "secret", "etcd-root", "--patch", json.dumps({"stringData": {"password": PASSWORD}}))
+    release.wait_ready()
+    check_needs_password(release)
+    release.start_writer("etcd-client")
+
+    release.size = 5
+    release.upgrade("members=5")
+    release.wait_ready()
+    release.check_writes()
+
+    release.size = 3
+    release.upgrade("members=3")
+    release.wait_ready()
+    for name in ("etcd-3", "etcd-4"):
+        release.ctl("member", "remove", f"{release.read_members()[name]['ID']:x}")
+    release.check_writes()
+
+
+def test_a_cluster_from_the_released_files_keeps_its_data(release):
+    release.apply_released("0.6")
+    release.start_writer("etcd-client")
+    release.kubectl(*V2, "set", "old", "kept")
+    members = release.read_members()
+    read_flags = ("get", "pods", "--output=jsonpath={..args}")
+    flags = release.kubectl(*read_flags)
+    release.write_values({})
+
+    (take_over,) = shell_blocks(PAGE, "From the StatefulSet's files")
+    with pytest.raises(AssertionError, match="pass that folder's values"):
+        release.shell("exec 2>&1\n" + take_over.replace("--values contrib/kubernetes/values.yaml", ""))
+    release.shell(take_over)
+    release.upgrade("resources.memory=512Mi")
+    release.run_script("kubectl delete pods --all")
+
+    release.check_writes()
+    assert release.read_members() == members
+    assert release.kubectl(*read_flags) == flags
+    assert release.kubectl(*V2, "get", "old") == "kept"
+    assert len(release.ctl("get", "written/", "--prefix", "--keys-only", "--rev=2").split()) == 1
