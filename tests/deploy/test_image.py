@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 
 import pytest
@@ -39,6 +40,14 @@ def test_the_hot_modules_and_the_checksum_are_compiled(image):
     code = "import google_crc32c, etcdkit.raft.raft as raft; print(raft.__file__, google_crc32c.implementation)"
 
     assert buildah("run", container, "--", "python", "-c", code).endswith(".so c")
+
+
+def test_a_start_finds_all_byte_code(image):
+    container = buildah("from", *LIMITS, "--pull=never", image)
+
+    log = buildah("run", container, "--", "sh", "-c", "PYTHONVERBOSE=1 etcdctl version 2>&1")
+
+    assert set(re.findall(r"^# code object from .*\.(pyc?)\b", log, re.MULTILINE)) == {"pyc"}
 
 
 def test_a_member_keeps_its_data_in_the_volume(image, tmp_path):
