@@ -5,14 +5,14 @@ from __future__ import annotations
 import json
 import shlex
 
-from tests.certificates import Authority
 from tests.clients.helm import need_helm
 from tests.deploy.image import IMAGE
 from tests.deploy.statefulset import StatefulSet
-from tests.e2e.page_blocks import read_blocks, shell_blocks
+from tests.e2e.page_blocks import shell_blocks
 from tests.reference import REPOSITORY
 
 PAGE = "docs/deploy/helm.md"
+ISSUE_CERTIFICATE, REPLACE_CERTIFICATE = shell_blocks(PAGE, "TLS")
 PASSWORD = "two words: $5"
 # The node is alone, is small, and has no registry.
 ON_THIS_NODE = {"placement": {"spreadBy": ""}, "resources": {"cpu": "250m"}, "image": {"pullPolicy": "Never"}}
@@ -23,7 +23,6 @@ class Release(StatefulSet):
         super().__init__(node, namespace)
         (self._folder / "contrib").symlink_to(REPOSITORY / "contrib")
         (self._folder / "helm").symlink_to(need_helm())
-        self.authority = Authority(self._folder, "ca")
         self.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
 
     def shell(self, script):
@@ -36,17 +35,19 @@ class Release(StatefulSet):
     def write_values(self, values):
         (self._folder / "etcd.yaml").write_text(json.dumps(ON_THIS_NODE | values))
 
-    def issue_certificate(self):
-        (names,) = (block.text for block in read_blocks() if block.place == f"text {PAGE}: TLS")
-        return self.authority.issue("tls", hosts=names.replace("NAMESPACE", self.namespace).split(), days=(-1, 60))
+    def issue_certificate(self, namespace):
+        """Replace the files of the certificate, and return its serial number."""
+        self.shell(f"exec 2>&1; NAMESPACE={namespace}\n{ISSUE_CERTIFICATE}")
+        self.shell("openssl verify -x509_strict -CAfile ca.crt tls.crt")
+        return self.shell("openssl x509 -in tls.crt -noout -serial")
 
     def prepare_secrets(self):
         """Write the files for the Secrets. The writer gets the CA and the password."""
-        self.issue_certificate()
+        self.issue_certificate(self.namespace)
         (self._folder / "password").write_text(f"{PASSWORD}\n")
         self.scheme = "https"
         self.client_environment = {
-            "CA": self.authority.cert.read_text(),
+            "CA": (self._folder / "ca.crt").read_text(),
             "ETCDCTL_CACERT": "/tmp/ca.crt",
             "ETCDCTL_USER": "root",
             "ETCDCTL_PASSWORD": PASSWORD,
@@ -60,12 +61,11 @@ class Release(StatefulSet):
     def upgrade(self, setting):
         self.shell(f"helm upgrade etcd contrib/helm --reuse-values --set {setting} 2>&1")
 
-    def ask_peer_port(self, pod, pair):
-        """Return whether the port answers the holder of this certificate."""
+    def ask_peer_port(self, pod):
+        """Return whether the port answers the holder of the last issued certificate."""
         address = self.kubectl("get", "pod", pod, "--output=jsonpath={.status.podIP}")
-        return self._node.succeeds(
-            "curl", "-fk", "--cert", pair.cert, "--key", pair.key, f"https://{address}:2380/version"
-        )
+        pair = ("--cert", self._folder / "tls.crt", "--key", self._folder / "tls.key")
+        return self._node.succeeds("curl", "-fk", *pair, f"https://{address}:2380/version")
 
     def read_serials(self):
         """Return the serial numbers of the certificates on all client and peer ports."""
@@ -76,4 +76,4 @@ class Release(StatefulSet):
               done
             done
         """
-        return {int(line.removeprefix("serial="), 16) for line in self.shell(script).split()}
+        return set(self.shell(script).split())

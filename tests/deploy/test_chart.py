@@ -9,7 +9,7 @@ import time
 import pytest
 
 from tests.clients.helm import need_helm
-from tests.deploy.chart import PAGE, PASSWORD, Release
+from tests.deploy.chart import PAGE, PASSWORD, REPLACE_CERTIFICATE, Release
 from tests.deploy.host import run
 from tests.deploy.node import running_node
 from tests.deploy.test_statefulset import REPLACE_VOLUME, update
@@ -41,11 +41,12 @@ def check_needs_password(release):
 
 
 def renew_certificate(release):
-    pair = release.issue_certificate()
-    release.follow("TLS")
-    wait_until(lambda: release.read_serials() == {pair.serial}, pause_seconds=10)
-    assert release.ask_peer_port("etcd-0", pair)
-    assert not release.ask_peer_port("etcd-0", release.authority.issue("other", hosts=["shop.default.svc"]))
+    serial = release.issue_certificate(release.namespace)
+    release.run_script(REPLACE_CERTIFICATE)
+    wait_until(lambda: release.read_serials() == {serial}, pause_seconds=10)
+    assert release.ask_peer_port("etcd-0")
+    release.issue_certificate("another-namespace")
+    assert not release.ask_peer_port("etcd-0")
     release.check_writes()
 
 
