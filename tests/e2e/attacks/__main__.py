@@ -37,7 +37,8 @@ from tests.reference_cluster import RunningCluster, start_reference_cluster
 # The default of a member with 128 MiB, so that a short attack reaches all limits.
 BUDGET_BYTES: Final = 32 << 20
 _PLAN: Final = MemoryPlan(BUDGET_BYTES)
-MEMORY_BYTES_MAX: Final = BUDGET_BYTES + _PLAN.reserve_bytes + _PLAN.catchup_log_bytes + 3 * _PLAN.write_buffer_bytes
+_BURST_BYTES: Final = BUDGET_BYTES + _PLAN.reserve_bytes + _PLAN.overdraft_bytes
+MEMORY_BYTES_MAX: Final = _BURST_BYTES + _PLAN.catchup_log_bytes + 3 * _PLAN.write_buffer_bytes
 P99_RATIO_MAX: Final = 10.0
 # How long the honest client is watched before each attack, as a part of the attack's own time.
 CALM_PART: Final = 1 / 6

@@ -147,9 +147,9 @@ def test_writes_that_conflict_on_one_key_share_its_value(member):
 
 def test_an_http_upload_that_hangs_is_ended_for_one_that_waits(member):
     ended = read_metric(member, STALLED)
-    begun = post(b"/v3/kv/put", b"{", 5 * MIB // 2)
+    begun = post(b"/v3/kv/put", b"{", 3 * MIB)
     with hang(member, begun), hang(member, begun):
-        wait_until(lambda: read_metric(member, 'used_bytes{kind="uploads"}') == 15 * MIB, "the grants")
+        wait_until(lambda: read_metric(member, 'used_bytes{kind="uploads"}') == 18 * MIB, "the grants")
 
         ask(member, "PUT", "/v2/keys/waits", "value=" + "x" * MIB)
 

@@ -86,7 +86,7 @@ async def http_app(scope: Any, receive: Any, send: Any) -> None:
 
 async def serve(port: int) -> None:
     loop = asyncio.get_running_loop()
-    budget = Budget(MemoryPlan(36 << 20), loop.call_soon)
+    budget = Budget(MemoryPlan(36 << 20, limit_bytes=64 << 20), loop.call_soon)
     budget.reserve.limit_bytes = 14 << 20
     server = GrpcServer(methods(), loop=loop, budget=budget)
     mux = Mux(loop=loop, http2=server, http1=HttpServer(http_app, loop=loop))
