@@ -14,6 +14,7 @@ etcd accepts too, mean the same.
 from __future__ import annotations
 
 import os
+import sys
 import warnings
 from dataclasses import dataclass
 from pathlib import Path
@@ -212,12 +213,22 @@ class Config(ServerSettings):
         for name, is_enabled in parse_gates(self.feature_gates).items():
             if name in GATES:
                 object.__setattr__(self, GATES[name].field, is_enabled)
+        self._convert_types()
         # A program that embeds a member passes no parser, and an unknown word must not open the dashboard.
         flag = BY_NAME["enable-dashboard"]
         try:
             object.__setattr__(self, "enable_dashboard", parse_value(flag, str(self.enable_dashboard)))
         except ValueError:
             raise ValueError(f"invalid enable_dashboard {self.enable_dashboard!r}; {choices_text(flag)}") from None
+
+    def _convert_types(self) -> None:
+        """Programs pass values such as 1e4 or None for these fields. Compiled code accepts only the declared type."""
+        for name in ("snapshot_count", "snapshot_catchup_entries", "max_snapshots", "max_wals"):
+            count = getattr(self, name)
+            if count is None or isinstance(count, float):
+                object.__setattr__(self, name, int(min(count or 0, sys.maxsize)))
+        for name in ("client_skip_client_san_verification", "peer_skip_client_san_verification"):
+            object.__setattr__(self, name, bool(getattr(self, name)))
 
     @property
     def may_drop_v2_content(self) -> bool:

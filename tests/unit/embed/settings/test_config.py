@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import sys
 from pathlib import Path
 
 import pytest
@@ -24,6 +25,24 @@ def test_the_properties_of_the_first_release_remain():
     assert (config.quota_bytes, config.request_timeout_seconds) == (7, 9)
     with pytest.warns(DeprecationWarning, match="use member_path"):
         assert config.snap_path == Path("d/member/snap")
+
+
+@pytest.mark.parametrize(
+    ("name", "given", "expected"),
+    [
+        ("snapshot_count", 1e4, 10_000),
+        ("snapshot_count", float("inf"), sys.maxsize),
+        ("snapshot_catchup_entries", 5e3, 5_000),
+        ("max_snapshots", 5.0, 5),
+        ("max_wals", None, 0),
+        ("client_skip_client_san_verification", None, False),
+        ("peer_skip_client_san_verification", 1, True),
+    ],
+)
+def test_values_that_earlier_releases_accepted_get_the_declared_type(name, given, expected):
+    value = getattr(Config(**{name: given}), name)
+
+    assert (value, type(value)) == (expected, type(expected))
 
 
 def test_a_member_is_there_when_its_log_is(tmp_path: Path) -> None:
