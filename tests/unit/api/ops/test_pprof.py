@@ -64,7 +64,7 @@ def test_threads_and_tasks(member: tuple[RunningEtcd, int]) -> None:
     status, headers, body = get(url)
     assert status == 200 and headers["content-disposition"] == 'attachment; filename="goroutine"'
     _, samples = read_profile(body)
-    assert any("etcdkit-backend" in each.thread and "Worker._run" in each.stack for each in samples)
+    assert any("etcdkit-backend" in each.thread and "Thread.run" in each.stack for each in samples)
 
 
 def test_a_profile_under_load_and_only_one_at_a_time(member: tuple[RunningEtcd, int]) -> None:
