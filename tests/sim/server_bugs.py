@@ -325,7 +325,7 @@ SERVER_BUGS: dict[str, Bug] = {
         patch=Patch(Reconfiguration, "on_applied", answer_any_change), script=scripts.learner_joins
     ),
     "permissions are not forgotten after a change": Bug(
-        patch=Patch(AuthStore, "_forget_user", remember_permissions), world=guarded
+        patch=Patch(AuthStore, "_forget_role", remember_permissions), world=guarded
     ),
     "automatic compaction keeps no history": Bug(
         patch=Patch(PeriodicCompactor, "_find_wanted", compact_everything), script=scripts.steady_writes
