@@ -174,8 +174,10 @@ class Pool:
     def _passes_flood(self, account: Account, size: int) -> bool:
         """A flood takes back each byte that it releases, so room for a larger claim would never add up."""
         quarter_bytes = self.limit_bytes // 4
-        if not self._borrows or self.open_bytes < -quarter_bytes or (account.used_bytes and size < quarter_bytes):
+        if not self._borrows or self.open_bytes < -quarter_bytes:
             return False
+        if account.used_bytes and (size < quarter_bytes or account.has_large_claims):
+            return False  # it is part of the flood, and would take the place of another connection's claim
         if self.excess_bytes and size < 2 * self._excess_message_bytes:
             return False  # a flood of equal claims must leave the headroom alone
         return 2 * size <= self._reserve.free_bytes - self._reserve.shortfall_bytes
@@ -274,6 +276,10 @@ class Pool:
 
     def grant(self, claim: Claim) -> None:
         account, size = claim.account, claim.size
+        if not account.used_bytes:
+            account.has_large_claims = False
+        if 4 * size > self.limit_bytes and size <= self.open_bytes:
+            account.has_large_claims = True
         if 2 * (self.used_bytes + size) > self.limit_bytes and size > self.minimum_bytes:
             self._note_exception(account, size)
         claim.is_granted = True
@@ -364,6 +370,7 @@ class Account:
         self.peer: Final = peer
         self.used_bytes = 0
         self.is_prompt = False  # the connection's last large message took only a moment
+        self.has_large_claims = False  # one got over a quarter of the pool by rule 1, since the account was last empty
 
     def allows(self, size: int) -> bool:
         return self.pool.allows(self, size)

@@ -75,6 +75,20 @@ def test_large_claims_pass_the_flood_of_one_connection_one_at_a_time_if_they_fit
     assert second.is_granted
 
 
+@pytest.mark.parametrize("flood_mib", [12, 30, 60])
+def test_a_flood_of_large_claims_does_not_pass_itself(hand, flood_mib):
+    flood(hand, "lists", flood_mib * MIB, connections=1)
+    assert all(lists(hand).allows(mib * MIB) for mib in (8, 30, 100))
+
+
+def test_an_earlier_large_claim_does_not_keep_a_connection_from_passing_its_pages(hand):
+    account = lists(hand)
+    account.try_claim(30 * MIB).release()
+    for _ in range(30):
+        account.claim(7 * MIB, list)
+    assert account.allows(30 * MIB)
+
+
 @pytest.mark.parametrize("connections", [1, 3, 50])
 def test_a_large_claim_passes_a_flood_of_pages_also_on_their_connection(hand, connections):
     accounts = flood(hand, "lists", 7 * MIB, connections)
