@@ -19,7 +19,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help help-all run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash soak sizes neighbours compare campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim crash soak sizes neighbours compare campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
 
 LIST_TARGETS = awk -F ' *\#\# ' '/^\#\#\# / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* \#\# / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }'
 
@@ -69,19 +69,21 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 	build/env-coverage/bin/python -m coverage combine --quiet
 	build/env-coverage/bin/python -m coverage report
 
-### More tests; CI runs the first after `make check` and `make test-newest`
+### More tests; CI runs the first after `make check` and `make test`
 
-test-rest: dev        ## the slow rest (tests/slow.txt), and what `make test` skipped; builds upstream etcd 3.5, 3.6 and 3.7
-	tools/clients.sh >/dev/null & trap wait EXIT; \
-	.venv/bin/python -m tools.releases previous 0.5.0 0.4.1 && wait && \
+test-rest: test-programs ## the slow rest (tests/slow.txt), and what `make test` skipped
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
+
+test-programs: dev    ## set up what test-rest needs: upstream etcd 3.5, 3.6 and 3.7, earlier releases, other clients
+	tools/clients.sh >/dev/null & trap wait EXIT; \
+	.venv/bin/python -m tools.releases previous 0.5.0 0.4.1
 
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows
 	.venv/bin/python tools/environment.py lowest
 	build/env-lowest/bin/python $(PYTEST) $(LIBRARY_TESTS) $(ARGS)
 
 test-newest:          ## `make test`, or TARGET, on conda-forge's newest supported Python, or on PYTHON_VERSION
-	@tools/newest.sh $(or $(TARGET),test)
+	@tools/newest.sh make $(or $(TARGET),test)
 
 test-windows: dev     ## the client and etcdctl on a Windows Python under wine; needs micromamba
 	@tools/test_windows.sh

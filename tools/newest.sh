@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Runs make on the newest Python that pyproject.toml names, from conda-forge. `make test-newest` calls it.
+# Runs a command of make on the newest Python that pyproject.toml names, from conda-forge.
+# `make test-newest` and .ci/run call it.
 #
-#   tools/newest.sh test                       any arguments of make
-#   PYTHON_VERSION=3.13 tools/newest.sh test   that version instead
+#   tools/newest.sh make test                       or any other targets
+#   PYTHON_VERSION=3.13 tools/newest.sh make test   that version instead
 #
 # A checkout holds one build, so this one is made in a copy, below build/python-VERSION. Each call updates the copy.
 set -eu -o pipefail
@@ -11,8 +12,8 @@ cd "$(dirname "$0")/.."
 if ! command -v micromamba >/dev/null; then
   python=.venv/bin/python
   [ -x $python ] || python=${PYTHON:-python3}
-  echo "micromamba is missing: make $* runs on $("$python" -V), not on a Python from conda-forge" >&2
-  exec make "$@"
+  echo "micromamba is missing: $* runs on $("$python" -V), not on a Python from conda-forge" >&2
+  exec "$@"
 fi
 
 version=${PYTHON_VERSION:-$(grep -o 'Python :: 3\.[0-9]*' pyproject.toml | cut -d' ' -f3 | sort -V | tail -1)}
@@ -35,5 +36,6 @@ done
 # tar keeps the times, so only changes are compiled again. git also lists deleted files, until that is staged.
 list_sources | tar --create --null --ignore-failed-read --files-from=- | tar --extract --directory="$copy"
 
-echo "make $* runs on $("$prefix/bin/python" -V), in $copy"
-PYTHON=$prefix/bin/python exec make --no-print-directory --directory="$copy" "$@"
+echo "$* runs on $("$prefix/bin/python" -V), in $copy"
+cd "$copy"
+PYTHON=$prefix/bin/python exec "$@"
