@@ -7,7 +7,6 @@ import os
 import re
 import signal
 import traceback
-import warnings
 
 import pytest
 
@@ -180,9 +179,7 @@ class InChild(Exception):
 
 async def in_fork(work):
     reading, writing = os.pipe()
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads, which is the subject
-        child = os.fork()
+    child = os.fork()
     if not child:
         try:
             signal.alarm(int(PATIENCE_SECONDS))
