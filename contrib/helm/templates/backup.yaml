@@ -16,6 +16,7 @@ spec:
           {{- include "etcdkit.container" . | nindent 10 }}
           env:
             - {name: ETCDCTL_ENDPOINTS, value: "{{ include "etcdkit.clientUrl" . }}"}
+            - {name: ETCDCTL_DIAL_TIMEOUT, value: 30s}  # on a busy node, TLS and the login need more than the default
             {{- if .Values.tlsSecret }}
             {{- include "etcdkit.etcdctlTls" . | nindent 12 }}
             {{- end }}
