@@ -127,7 +127,7 @@ class Etcd:
             raise
 
     async def _start(self, tls: MemberTls) -> None:
-        limit_bytes = find_memory_limit()
+        limit_bytes = self.config.memory_limit_bytes or find_memory_limit()
         budget_bytes = self.config.memory_budget_bytes or default_budget_bytes(limit_bytes)
         self.config = replace(self.config, memory_budget_bytes=budget_bytes, memory_limit_bytes=limit_bytes)
         config, log = self.config, self._log

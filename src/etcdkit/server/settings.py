@@ -49,7 +49,7 @@ class ServerSettings:
     quota_backend_bytes: int = 0
     reclaim_space_at_percent: int = 0
     memory_budget_bytes: int = 0  # A start replaces 0 by a share of the cgroup's limit.
-    memory_limit_bytes: int | None = None  # No flag: a start sets it to the cgroup's limit.
+    memory_limit_bytes: int | None = None  # No flag: a start replaces None by the cgroup's limit.
     max_request_bytes: int = 1_572_864
     priority_request: bool = False
     strict_reconfig_check: bool = True
