@@ -1,4 +1,4 @@
-"""Single HTTP requests to a URL, over connections of `http1.client`.
+"""Single HTTP requests to a URL, over connections of `http1.client_connection`.
 
     answer = await fetch("http://10.0.0.2:2380/members", timeout_seconds=10)
     answer.status, answer.headers["x-etcd-cluster-id"], answer.body
