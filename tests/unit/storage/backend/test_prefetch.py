@@ -271,7 +271,8 @@ def test_a_cold_hash_prefetches_and_has_the_same_result(store, monkeypatch, has_
     assert disk.waits < COUNT / 2
 
 
-def test_a_scan_of_small_values_prefetches_their_leaves(tmp_path):
+def test_a_scan_of_small_values_prefetches_their_leaves(tmp_path, monkeypatch):
+    monkeypatch.setattr(memory_limit, "find_memory_limit", lambda process: 1)
     with closing(Backend.open(tmp_path)) as backend:
         store = Store(backend)
         for number in range(COUNT):
