@@ -32,7 +32,8 @@ class Preloaded:
         self.history: Restored = read_store(reader)
         stored = (value for chunk in reader.iterate_chunks(buckets.LEASE, b"", None) for _, value in chunk)
         self.leases: dict[int, Lease] = {lease.lease_id: lease for lease in map(decode_lease, stored)}
-        attach_all(self.leases, ((lease_id, key) for shard in self.history.lease_of for key, lease_id in shard.items()))
+        attachments = ((lease_id, key) for shard in self.history.lease_of for key, lease_id in shard.items())
+        attach_all(self.leases, attachments, is_on_thread=True)
 
     def free_steps(self) -> Generator[None, None, None]:
         """Free the memory, yielding between slices."""

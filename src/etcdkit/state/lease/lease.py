@@ -39,9 +39,10 @@ class Lease:
         status = b"\x08" + encode_varint(lease_id)
         self.listed = b"\x12%c%b" % (len(status), status)  # Its part of a LeaseLeasesResponse.
 
-    def set_keys(self, keys: list[bytes]) -> None:
-        self.keys = set(keys) if len(keys) <= FEW_KEYS else SortedList(keys[:SORTED_AT_ONCE_MAX])
-        for key in islice(keys, SORTED_AT_ONCE_MAX, None):
+    def set_keys(self, keys: list[bytes], *, is_on_thread: bool) -> None:
+        at_once = SORTED_AT_ONCE_MAX if is_on_thread else len(keys)
+        self.keys = set(keys) if len(keys) <= FEW_KEYS else SortedList(keys[:at_once])
+        for key in islice(keys, at_once, None):
             self.keys.add(key)
 
     def attach(self, key: bytes) -> None:
@@ -65,15 +66,15 @@ class Lease:
         return record.SerializeToString()
 
 
-def attach_all(leases: dict[int, Lease], attachments: Iterable[tuple[int, bytes]]) -> None:
-    """Give restored leases their keys, from (lease id, key). It may run on a thread."""
+def attach_all(leases: dict[int, Lease], attachments: Iterable[tuple[int, bytes]], *, is_on_thread: bool) -> None:
+    """Give restored leases their keys, from (lease id, key). On a thread it is slower, but lets the event loop run."""
     attached: defaultdict[int, list[bytes]] = defaultdict(list)
     for lease_id, key in attachments:
         attached[lease_id].append(key)
     while attached:
         lease_id, keys = attached.popitem()
         if lease_id in leases:  # as in `Lessor.attach`
-            leases[lease_id].set_keys(keys)
+            leases[lease_id].set_keys(keys, is_on_thread=is_on_thread)
 
 
 def free_steps(leases: dict[int, Lease]) -> Iterator[None]:

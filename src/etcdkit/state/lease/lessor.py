@@ -109,7 +109,7 @@ class Lessor:
     def bind(self, store: LeasedKeys) -> None:
         """Set the store whose keys are attached to the leases. It must be restored already."""
         self._store = store
-        attach_all(self._leases, store.lease_attachments())
+        attach_all(self._leases, store.lease_attachments(), is_on_thread=False)
 
     def recover(self, backend: BucketStore) -> None:
         """Read all leases of `backend`. Call `bind` for their keys, once the store is restored from it."""

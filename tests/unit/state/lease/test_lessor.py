@@ -7,10 +7,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from sortedcontainers import SortedList
 
 from etcdkit.base.errors import EtcdError, LeaseExist, LeaseNotFound, LeaseTTLTooLarge
 from etcdkit.pb import rpc_pb2
-from etcdkit.state.lease.lease import Lease, decode_lease, encode_lease_key
+from etcdkit.state.lease.lease import SORTED_AT_ONCE_MAX, Lease, attach_all, decode_lease, encode_lease_key
 from etcdkit.state.lease.lessor import Lessor, NotPrimary, minimum_ttl_seconds
 from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
@@ -301,3 +302,15 @@ def test_a_lease_is_listed_as_protobuf_encodes_it(lease_id: int) -> None:
     response = rpc_pb2.LeaseLeasesResponse(leases=[rpc_pb2.LeaseStatus(ID=lease_id)])
 
     assert Lease(lease_id, 10).listed == response.SerializeToString()
+
+
+@pytest.mark.parametrize(("is_on_thread", "expected"), [(False, 0), (True, 10)])
+def test_only_a_thread_attaches_restored_keys_one_by_one(monkeypatch, is_on_thread, expected):
+    added, add = [], SortedList.add
+    monkeypatch.setattr(SortedList, "add", lambda self, key: added.append(key) or add(self, key))
+    lease, keys = Lease(1, 10), [b"%d" % number for number in range(SORTED_AT_ONCE_MAX + 10)]
+
+    attach_all({1: lease}, [(1, key) for key in keys], is_on_thread=is_on_thread)
+
+    assert list(lease.keys) == sorted(keys)
+    assert len(added) == expected
