@@ -24,17 +24,18 @@ copy=$PWD/build/python-$version/checkout
 
 list_sources() { git ls-files -z --cached --others --exclude-standard; }
 
-# The copy reads this repository's history, and shares the programs of others. It also shares pytest's cache, from which
-# `make test-rest` learns what `make test` has skipped.
+# The copy reads this repository's history.
 mkdir -p "$copy/.clients"
 echo "gitdir: $(git rev-parse --absolute-git-dir)" >"$copy/.git"
+(cd "$copy" && list_sources | xargs -0 rm -f)
+# tar keeps the times, so only changes are compiled again. git also lists deleted files, until that is staged.
+list_sources | tar --create --null --ignore-failed-read --files-from=- | tar --extract --directory="$copy"
+
+# It shares the programs of others, and pytest's cache, from which `make test-rest` learns what `make test` has skipped.
 for shared in .reference .clients/debian .pytest_cache; do
   mkdir -p $shared
   ln -sfT "$PWD/$shared" "$copy/$shared"
 done
-(cd "$copy" && list_sources | xargs -0 rm -f)
-# tar keeps the times, so only changes are compiled again. git also lists deleted files, until that is staged.
-list_sources | tar --create --null --ignore-failed-read --files-from=- | tar --extract --directory="$copy"
 
 echo "$* runs on $("$prefix/bin/python" -V), in $copy"
 cd "$copy"
