@@ -1,4 +1,4 @@
-"""A fast histogram: one bisection per observation.
+"""A fast histogram: at most one bisection per observation.
 
     counts[i] is the number of values in (bounds[i-1], bounds[i]]; counts[-1] those above the last bound.
 
@@ -23,12 +23,13 @@ class Histogram:
     __slots__ = ("bounds", "counts", "sum")
 
     def __init__(self, bounds: tuple[float, ...]) -> None:
-        self.bounds = bounds  # Invariant: strictly increasing.
+        self.bounds = bounds  # Invariant: not empty, strictly increasing.
         self.counts = [0] * (len(bounds) + 1)
         self.sum = 0.0
 
     def observe(self, value: float) -> None:
-        self.counts[bisect_left(self.bounds, value)] += 1
+        bucket = 0 if value <= self.bounds[0] else bisect_left(self.bounds, value)  # under load, most are in the first
+        self.counts[bucket] += 1
         self.sum += value
 
     def observe_many(self, values: Iterable[float]) -> None:

@@ -97,6 +97,8 @@ class ApplyTimes:
         self._applied = applied
         self._histograms = histograms  # those that /metrics shows
         self._by_kind: dict[tuple[int, str, bool], Histogram] = {}
+        self._last_key = (0, "", False)
+        self._last: Histogram | None = None  # that of `_last_key`; entries of one kind come in long runs
         self._slow_seconds = slow_seconds  # --warning-apply-duration
         self._log = log
         self._slow_lines = _LineLimit(clock)
@@ -113,9 +115,10 @@ class ApplyTimes:
         if not kind:
             return
         key = (kind, method if kind == kinds.V2 else "", is_good)
-        histogram = self._by_kind.get(key)
+        histogram = self._last if key == self._last_key else self._by_kind.get(key)
         if histogram is None:
             histogram = self._by_kind[key] = self._add_histogram(*key)
+        self._last_key, self._last = key, histogram
         histogram.observe(seconds)
 
     def tell(self, entry: Entry, result: Result | None, seconds: float) -> None:

@@ -37,7 +37,8 @@ from etcdkit.storage.wal.record import (
     next_write_number,
 )
 
-_FRAME_HEAD: Final = struct.Struct("<Q3s").pack
+# The frame's length, _ENTRY_HEAD, a CRC as a varint of five bytes, and the tag of the data.
+_FRAME_HEAD: Final = struct.Struct("<Q3sIBc").pack
 _ENTRY_HEAD: Final = b"\x08\x02\x10"
 _SHORT: Final = SHORT_VARINTS
 _LOW: Final = LOW_VARINTS
@@ -184,8 +185,8 @@ class Encoder:
             size = len(data)
             if size and index < 1 << 28:
                 # The same bytes as Entry.encode().
-                body = prefix + (_LOW[index & 16383] + _SHORT[index >> 14] if index >= 16384 else _SHORT[index])
-                body = body + b'"' + (_SHORT[size] if size < 16384 else encode_varint(size)) + data
+                index_bytes = _LOW[index & 16383] + _SHORT[index >> 14] if index >= 16384 else _SHORT[index]
+                body = b'%b%b"%b%b' % (prefix, index_bytes, encode_varint(size), data)
             else:
                 body = _encode_rare_entry(entry)
             crc = extend(crc, body)
@@ -193,8 +194,8 @@ class Encoder:
             if crc >= 1 << 28 and size < 16384:
                 size_bytes = _SHORT[size]
                 length = 9 + len(size_bytes) + size
-                add(_FRAME_HEAD(length | flags[length & 7], _ENTRY_HEAD))
-                add(_LOW[crc & 16383] + _LOW[crc >> 14 & 16383] + _SHORT[crc >> 28] + b"\x1a" + size_bytes)
+                add(_FRAME_HEAD(length | flags[length & 7], _ENTRY_HEAD, _spread_varint(crc), crc >> 28, b"\x1a"))
+                add(size_bytes)
                 add(body)
                 add(PADDING[length & 7])
             else:
@@ -237,6 +238,12 @@ class Encoder:
         head = self.encode_segment_head()
         self.offset = len(head)
         return Cut(end, name, head)
+
+
+def _spread_varint(value: int) -> int:
+    """Return the first four bytes of a longer varint, little-endian. For random values, tables would miss the cache."""
+    groups = (value & 0x7F) | (value << 1 & 0x7F00) | (value << 2 & 0x7F_0000) | (value << 3 & 0x7F00_0000)
+    return groups | 0x8080_8080
 
 
 def _encode_entry_prefix(entry: Entry) -> bytes:
