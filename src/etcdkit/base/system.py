@@ -101,7 +101,7 @@ def advise_maps(fd: int, *, is_random: bool) -> bool:
     madvise = ctypes.CDLL(None).madvise
     madvise.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int)
     try:
-        path = os.readlink(b"/proc/self/fd/%d" % fd)
+        path = os.readlink(b"/proc/self/fd/%d" % fd).replace(b"\n", rb"\012")  # as the list of maps has it
         with open("/proc/self/maps", "rb") as maps:
             lines = [line for line in maps if line.endswith(b" %s\n" % path)]
     except OSError:

@@ -2,6 +2,7 @@
 
 import errno
 import fcntl
+import mmap
 import os
 import resource
 import socket
@@ -92,3 +93,13 @@ def test_the_numbers_agree_with_the_names_that_this_python_has():
     ours = {name[1:]: number for name, number in vars(system).items() if name.isupper() and name[1:] in known}
 
     assert ours and ours == {name: known[name] for name in ours}
+
+
+@pytest.mark.skipif(not system.IS_LINUX, reason="needs Linux's list of maps")
+@pytest.mark.parametrize("name", ["db", "a b", "a\nb"])
+def test_the_maps_of_a_file_are_found_whatever_its_name(tmp_path, name):
+    (tmp_path / name).write_bytes(bytes(4096))
+    with open(tmp_path / name, "r+b") as file:
+        assert not system.advise_maps(file.fileno(), is_random=True)
+        with mmap.mmap(file.fileno(), 0):
+            assert system.advise_maps(file.fileno(), is_random=True)
