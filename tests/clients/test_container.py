@@ -90,7 +90,7 @@ def finish_image(folder: Path) -> dict[str, str]:
         Path(here(path, folder)).mkdir(parents=True)
     Path(here(f"{LIBRARY}/standard.py", folder)).touch()
     for step in instructions("RUN"):
-        if "apt-get" not in step and "pip install" not in step:
+        if not any(word in step for word in ("apt-get", "pip install", "compileall")):
             subprocess.run(["/bin/sh", "-c", here(step, folder)], check=True)
     (environment,) = instructions("ENV")
     variables = dict(pair.split("=", 1) for pair in here(environment, folder).split())
