@@ -53,6 +53,7 @@ def instructions(kind: str) -> list[str]:
 
 def here(text: str, folder: Path) -> str:
     """Put the image's paths below a folder."""
+    text = text.replace('sysconfig.get_path("stdlib")', f'"{LIBRARY}"')
     for path in (SOURCE, PROGRAMS, STATE, LINKS, LIBRARY):
         text = text.replace(path, str(folder) + path)
     return text
@@ -90,7 +91,7 @@ def finish_image(folder: Path) -> dict[str, str]:
         Path(here(path, folder)).mkdir(parents=True)
     Path(here(f"{LIBRARY}/standard.py", folder)).touch()
     for step in instructions("RUN"):
-        if not any(word in step for word in ("apt-get", "pip install", "compileall")):
+        if "apt-get" not in step and "pip install" not in step:
             subprocess.run(["/bin/sh", "-c", here(step, folder)], check=True)
     (environment,) = instructions("ENV")
     variables = dict(pair.split("=", 1) for pair in here(environment, folder).split())
