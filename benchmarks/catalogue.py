@@ -245,6 +245,7 @@ GROUPS: Final = {
     "light": (
         "everyday-cpu",
         "everyday-p50",
+        "everyday-rss",
         "real-paced-cpu",
         "real-paced-p50",
         "real-paced-rss",
