@@ -178,7 +178,7 @@ class RaftLoop:
             # A message of a removed member, or a proposal while there is no leader. The sender gets no response, as if
             # the message had been lost.
             return
-        # An acknowledgement after the quorum's changes only the progress of its sender, which needs no turn.
+        # If an acknowledgement only updates the progress of its sender, it needs no turn.
         if message.type not in (MSG_APP_RESP, MSG_HEARTBEAT_RESP) or self._raft.has_effects:
             self.schedule()
 

@@ -169,9 +169,9 @@ def group_by_member(messages: Sequence[Message]) -> dict[int, list[Message]]:
 def leave_out_covered(messages: list[Message]) -> list[Message]:
     """Drop messages that a later message of the same batch, to the same member, makes unnecessary.
 
-    acknowledgements   "everything up to this index is on my disk": unnecessary if a later one of the same term has no
-                       smaller index. (etcd sends only the last MsgAppResp of a batch, whatever its content.) A
-                       rejection answers one probe that the leader waits for: each one is sent.
+    acknowledgements   if a later one of the same term confirms at least the same index. Rejections always stay,
+                       because the leader waits for the answer to each probe.
+                       Upstream keeps only the last MsgAppResp of a batch.
     appends            without entries, if a later one has the same index: commit indexes never fall.
     """
     if len(messages) < 2:
