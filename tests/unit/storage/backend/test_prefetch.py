@@ -8,7 +8,6 @@ import re
 import resource
 import shutil
 import time
-from collections import UserList
 from contextlib import closing, contextmanager
 from pathlib import Path
 from types import SimpleNamespace
@@ -139,17 +138,16 @@ def test_random_access_outlasts_a_new_map(store):
 
 
 def test_with_read_ahead_a_step_ends_at_the_disk_and_nothing_is_prefetched(store, monkeypatch, hints):
-    class SlowRecords(UserList):
-        def __iter__(self):
-            for record in self.data:
-                time.sleep(2 * DISK_CHECK_SECONDS)
-                yield record
+    def read_slowly(*arguments):
+        time.sleep(2 * DISK_CHECK_SECONDS)  # a fast disk may be done before the next check
+        return store.backend._reader.get_stored(*arguments)
 
     set_page_cache(store, monkeypatch, stores=3)
     look_up_until(store, is_random=False)
     hints.clear()
+    store.backend._get_stored = read_slowly
     with cold(store):
-        assert len(store.backend.get_records(SlowRecords(RECORDS[:6]))) == 1
+        assert len(store.backend.get_records(RECORDS[:6])) == 1
         store.backend.scan(KEY, b"", None)
 
     assert not hints
