@@ -41,7 +41,7 @@ async def application(scope: Any, receive: Any, send: Any) -> None:
     await send({"type": "http.response.body", "body": body[7:]})
 
 
-def curl(tmp_path: Path, path: str, *arguments: str) -> subprocess.CompletedProcess[bytes]:
+def curl(tmp_path: Path, path: str, *arguments: str, stops: bool = False) -> subprocess.CompletedProcess[bytes]:
     """Ask a server of ours, which also has gRPC, by HTTP/2."""
     complaints: list[dict[str, Any]] = []
 
@@ -50,7 +50,12 @@ def curl(tmp_path: Path, path: str, *arguments: str) -> subprocess.CompletedProc
         loop.set_exception_handler(lambda _, context: complaints.append(context))
         settings = settings_of(tmp_path, trusted_ca_file="")
         tls = TlsServer(Credentials(settings, LOG), HandshakeLimiter(loop), loop=loop, log=LOG, checks_addresses=False)
-        grpc, bridge = GrpcServer({}, loop=loop), HttpBridge(application, loop=loop)
+
+        async def answer_and_stop(scope, receive, send):
+            await application(scope, receive, send)
+            grpc.close_gracefully()
+
+        grpc, bridge = GrpcServer({}, loop=loop), HttpBridge(answer_and_stop if stops else application, loop=loop)
         mux = Mux(loop=loop, http2=BridgedGrpc(grpc, bridge), http1=None, tls=tls)
         server = await loop.create_server(mux.connection, "127.0.0.1", 0)
         url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}{path}"
@@ -79,6 +84,10 @@ def test_a_request_and_its_answer(tmp_path: Path) -> None:
     seen = next(line for line in lines if line.startswith("x-seen: "))
     assert seen.startswith("x-seen: PUT /a b c=d https 127.0.0.1:")
     assert not any(line.startswith("connection") for line in lines)
+
+
+def test_a_response_in_the_turn_of_the_stop_is_not_reset(tmp_path):
+    assert curl(tmp_path, "/echo", "-d", "the body", stops=True).stdout == b"the body"
 
 
 def test_long_bodies_both_ways(tmp_path: Path) -> None:

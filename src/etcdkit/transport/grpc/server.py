@@ -128,6 +128,7 @@ class GrpcServer:
     def close_gracefully(self, text: str = Stopped.text) -> None:
         """End every call with status 14 (UNAVAILABLE), send GOAWAY, then close."""
         self._sweep_timer.cancel()
+        self.endpoint.flush()  # `end_calls` resets HTTP responses that are still queued
         sessions = self.endpoint.sessions()
         for session in sessions:
             session.end_calls(UNAVAILABLE, text)
