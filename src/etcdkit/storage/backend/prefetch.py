@@ -38,7 +38,7 @@ DISK_CHECK_SECONDS: Final = 0.003
 READ_AHEAD_SHARE_MAX: Final = 0.5
 # Scans load whole windows. Cloud disks limit the number of requests, and neighbouring pages are often needed soon.
 WINDOW_BYTES: Final = 128 * 1024
-# How far a scan prefetches. A sync of the WAL may queue behind it: 8 ms at 125 MB/s.
+# How far a scan prefetches in one round. A sync of the WAL may queue behind it: 8 ms at 125 MB/s.
 AHEAD_WINDOWS: Final = 8
 AHEAD_LEAVES: Final = 128
 # So many of those are searched for values at once. The others arrive meanwhile.
@@ -73,6 +73,8 @@ class Prefetcher:
         self.large_records = SortedDict()
         self._disk_input = system.count_disk_input()
         self._cold_rounds = 0
+        self._scan_position = (b"", b"")  # where the last scan has paused: its database and its next key
+        self._scan_prefetched = 0  # records from there on
         self.cold_look_ups = 0  # How many more look-ups should call `load_cold`.
         self._recent_pages: deque[int] = deque(maxlen=RECENT_LOOK_UPS)
         self._fits = False
@@ -140,6 +142,8 @@ class Prefetcher:
         """Call `load_ahead` if the store is cold, or the next `size` records may have a large one; else return 0."""
         if not self.is_random:
             return 0
+        if self._scan_prefetched and self._scan_position == (name, start):
+            return self._scan_prefetched
         if self._cold_rounds:
             self._cold_rounds -= 1
         elif name != _RECORDS or not self._is_large_near(start, size):
@@ -147,6 +151,10 @@ class Prefetcher:
         count = self.load_ahead(txn, name, start)
         self._has_read_disk()
         return count
+
+    def pause_scan(self, name: bytes, start: bytes, prefetched: int) -> None:
+        """A scan that goes on at `start`, also in a later transaction, need not search for these records again."""
+        self._scan_position, self._scan_prefetched = (name, start), prefetched
 
     def _is_large_near(self, start: bytes, revisions: int) -> bool:
         following: bytes | None = next(self.large_records.irange(start), None)
@@ -167,6 +175,7 @@ class Prefetcher:
             for position, first, end in values:
                 self._load_windows(first, end, windows)
                 if len(windows) >= AHEAD_WINDOWS:
+                    self._load_following(windows)
                     return count + position + 1
             count += records
         return count
@@ -195,6 +204,12 @@ class Prefetcher:
             if len(windows) >= AHEAD_WINDOWS:
                 break
         return leaves
+
+    def _load_following(self, windows: set[int]) -> None:
+        """If a scan goes in file order, let the disk read the next round while this one is used."""
+        last = max(windows)
+        if last - min(windows) < 2 * len(windows):
+            self._file.prefetch((last + 1) * self._window_pages, AHEAD_WINDOWS * self._window_pages)
 
     def _load_windows(self, first_page: int, end_page: int, loaded: set[int]) -> None:
         size = self._window_pages

@@ -124,6 +124,7 @@ class BackendReader:
             if bucket == buckets.KEY:
                 note_large_records(chunk, prefetcher)
             start = chunk[-1][0] + b"\0"
+            prefetcher.pause_scan(name, start, prefetched)
             yield chunk
 
 

@@ -23,7 +23,7 @@ from etcdkit.state.mvcc.range_chunks import chunk_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.layers import DISK_READS_MAX
-from etcdkit.storage.backend.prefetch import COLD_ROUNDS, DISK_CHECK_SECONDS
+from etcdkit.storage.backend.prefetch import AHEAD_WINDOWS, COLD_ROUNDS, DISK_CHECK_SECONDS
 from etcdkit.storage.schema.buckets import KEY
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.patience import wait_until
@@ -256,6 +256,25 @@ def test_a_scan_asks_for_as_much_at_once_as_the_default_read_ahead(store, hints)
         store.backend.scan(KEY, b"", None)
 
     assert min(hints) >= 128 * 1024
+
+
+def test_a_scrub_does_not_search_again_in_each_step(store, hints):
+    with cold(store):
+        store.backend.scan(KEY, b"", None)
+    of_one_scan = len(hints)
+    hints.clear()
+    with cold(store):
+        assert sum(store.backend.start_scrub()) > COUNT * PAGE
+
+    assert len(hints) < 1.3 * of_one_scan
+
+
+def test_a_scan_in_file_order_is_one_round_ahead(store, hints):
+    with cold(store):
+        store.backend.get(KEY, RECORDS[0])
+        store.backend.scan(KEY, b"", None, limit=1)
+
+    assert AHEAD_WINDOWS * 2.5 < len(hints)
 
 
 @pytest.mark.parametrize("has_fadvise", [True, False])
