@@ -5,12 +5,16 @@ from __future__ import annotations
 from typing import Final
 
 _PAIRS: Final = 1 << 14  # what two groups of seven bits hold
-_PAIR_BITS: Final = _PAIRS - 1
 _BYTES: Final = [bytes((n,)) for n in range(256)]
-# Tables for the two low groups of a longer number (both bytes say "more follows"), and for whole numbers of at most two
-# bytes. Most numbers here are revisions, indexes and 64-bit ids: two to five look-ups instead of up to ten steps.
-MORE_GROUPS: Final = [low + high for high in _BYTES[128:] for low in _BYTES[128:]]
+# Seven bits of a number that goes on. A table for two such groups would take 0.9 MB, and miss the processor's cache.
+_MORE_GROUP: Final = _BYTES[128:]
+# Whole numbers of at most two bytes, such as most sizes.
 LAST_GROUPS: Final = _BYTES[:128] + [low + high for high in _BYTES[1:128] for low in _BYTES[128:]]
+
+
+def encode_low_groups(value: int) -> bytes:
+    """Return the first two bytes of a longer varint: the low 14 bits of `value`."""
+    return _MORE_GROUP[value & 127] + _MORE_GROUP[value >> 7 & 127]
 
 
 def encode_varint(value: int) -> bytes:
@@ -19,10 +23,10 @@ def encode_varint(value: int) -> bytes:
         return LAST_GROUPS[value]
     if value >> 62:  # the mask is a long integer, which is slow in compiled code
         value &= 0xFFFF_FFFF_FFFF_FFFF
-    encoded = MORE_GROUPS[value & _PAIR_BITS]
+    encoded = encode_low_groups(value)
     value >>= 14
-    while value > _PAIR_BITS:
-        encoded += MORE_GROUPS[value & _PAIR_BITS]
+    while value >= _PAIRS:
+        encoded += encode_low_groups(value)
         value >>= 14
     return encoded + LAST_GROUPS[value]
 

@@ -15,40 +15,32 @@ from etcdkit.state.mvcc import tags
 from etcdkit.state.mvcc.answer import pack
 
 # Cached prefixes (tag and length) of fields that are written often: a range's kvs, keys and values.
-_KVS_PREFIX: Final = [tags.RANGE_KVS + encode_varint(size) for size in range(1 << 14)]
+# Beside the copy of a longer field, its prefix costs nothing.
+_CACHED_SIZES: Final = 512
+_KVS_PREFIX: Final = [tags.RANGE_KVS + encode_varint(size) for size in range(_CACHED_SIZES)]
 _KEY_PREFIX: Final = [tags.KV_KEY + encode_varint(size) for size in range(1 << 8)]
-_VALUE_PREFIX: Final = [tags.KV_VALUE + encode_varint(size) for size in range(1 << 12)]
+_VALUE_PREFIX: Final = [tags.KV_VALUE + encode_varint(size) for size in range(_CACHED_SIZES)]
 _KEY_TAG: Final = tags.KV_KEY[0]
-# Seven bits of a varint that goes on. A list has revisions in random order, so a larger table would miss the cache.
-_MORE_GROUP: Final = [bytes((bits | 128,)) for bits in range(128)]
-
-
-def encode_revision_varint(revision: int) -> bytes:
-    """Return a revision as a varint; above 16,383 faster than `encode_varint`."""
-    if revision < 16384:
-        return LAST_GROUPS[revision]
-    if revision < 268435456:
-        return _MORE_GROUP[revision & 127] + _MORE_GROUP[revision >> 7 & 127] + LAST_GROUPS[revision >> 14]
-    return encode_varint(revision)
 
 
 def encode_key_value(key: bytes, created: int, modified: int, version: int, value: bytes, lease_id: int) -> bytes:
     """Return the KeyValue that a put stores."""
     key_size = len(key)
     value_size = len(value)
-    modified_varint = encode_revision_varint(modified)
+    modified_varint = encode_varint(modified)
     parts = [
         _KEY_PREFIX[key_size] if key_size < 256 else field_prefix(tags.KV_KEY, key_size),
         key,
         tags.KV_CREATE_REVISION,
-        modified_varint if created == modified else encode_revision_varint(created),
+        modified_varint if created == modified else encode_varint(created),
         tags.KV_MOD_REVISION,
         modified_varint,
         tags.KV_VERSION,
         LAST_GROUPS[version] if version < 16384 else encode_varint(version),
     ]
     if value_size:
-        parts.append(_VALUE_PREFIX[value_size] if value_size < 4096 else field_prefix(tags.KV_VALUE, value_size))
+        is_cached = value_size < _CACHED_SIZES
+        parts.append(_VALUE_PREFIX[value_size] if is_cached else field_prefix(tags.KV_VALUE, value_size))
         parts.append(value)
     if lease_id:
         parts.append(tags.KV_LEASE + encode_varint(lease_id))
@@ -65,7 +57,7 @@ def encode_tombstone(key: bytes) -> bytes:
 
 def delete_event(stored: bytes, revision: int) -> bytes:
     """Return the KeyValue of a deletion's event, made from the stored one."""
-    return stored + tags.KV_MOD_REVISION + encode_revision_varint(revision)
+    return stored + tags.KV_MOD_REVISION + encode_varint(revision)
 
 
 def key_of(stored: bytes) -> bytes:
@@ -100,7 +92,7 @@ def without_value(stored: bytes, drops_lease: bool = False) -> bytes:
 
 def kvs_prefix(size: int) -> bytes:
     """Return the bytes before a KeyValue in a RangeResponse."""
-    return _KVS_PREFIX[size] if size < 16384 else field_prefix(tags.RANGE_KVS, size)
+    return _KVS_PREFIX[size] if size < _CACHED_SIZES else field_prefix(tags.RANGE_KVS, size)
 
 
 def add_kvs(pieces: list[bytes], tag: bytes, stored: list[bytes]) -> None:

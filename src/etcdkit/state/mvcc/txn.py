@@ -23,7 +23,7 @@ from etcdkit.pb.rpc_pb2 import Compare, RangeRequest
 from etcdkit.state.mvcc import tags
 from etcdkit.state.mvcc.answer import ANSWER_BYTES_MAX, Answer, Content, Steps, pack, size_of
 from etcdkit.state.mvcc.compare import holds_for, holds_steps
-from etcdkit.state.mvcc.key_value import encode_revision_varint, field_prefix
+from etcdkit.state.mvcc.key_value import field_prefix
 from etcdkit.state.mvcc.read_view import ReadView
 from etcdkit.state.mvcc.txn_plan import DELETE_RANGE, NOTHING, PUT, RANGE, TXN, Op, TxnPlan
 from etcdkit.state.mvcc.write_txn import SlicedWriteTxn, WriteTxn
@@ -208,7 +208,7 @@ def _end(view: ReadView, ops: list[Op], parts: list[bytes]) -> Answer:
 
 def _add_response(parts: list[bytes], kind: int, revision: int, content: Content) -> None:
     """Add an operation's response, with a header of its own. Its content is not copied."""
-    encoded = encode_revision_varint(revision)
+    encoded = encode_varint(revision)
     header = _HEADER_PREFIXES[len(encoded)] + encoded
     parts.append(_open_field(kind, len(header) + size_of(content)) + header)
     if not isinstance(content, bytes):

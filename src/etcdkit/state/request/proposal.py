@@ -23,7 +23,7 @@ from google.protobuf.message import DecodeError, Message
 from google.protobuf.message_factory import GetMessageClass
 
 from etcdkit.base.invariant import InvariantError
-from etcdkit.base.varint import LAST_GROUPS, MORE_GROUPS, decode_varint, encode_varint
+from etcdkit.base.varint import LAST_GROUPS, decode_varint, encode_low_groups, encode_varint
 from etcdkit.pb import etcdserver_pb2, raft_internal_pb2
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
 
@@ -107,8 +107,8 @@ class InternalEncoder:
                 LAST_GROUPS[size] if size < 16384 else encode_varint(size),
                 body,
                 self._header_start,
-                MORE_GROUPS[request_id & 16383],
-                MORE_GROUPS[request_id >> 14 & 16383],
+                encode_low_groups(request_id),
+                encode_low_groups(request_id >> 14),
                 self._upper_bytes,
             )
         )
@@ -130,8 +130,8 @@ class InternalEncoder:
                 _HEADER_TAG,
                 encode_varint(1 + 4 + len(self._upper_bytes) + len(encoded)),
                 _ID_TAG,
-                MORE_GROUPS[request_id & 16383],
-                MORE_GROUPS[request_id >> 14 & 16383],
+                encode_low_groups(request_id),
+                encode_low_groups(request_id >> 14),
                 self._upper_bytes,
                 encoded,
             )

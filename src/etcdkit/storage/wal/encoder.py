@@ -25,7 +25,6 @@ from etcdkit.storage.wal.record import (
     ENTRY,
     FRAME_FLAGS,
     LAST_OF_WRITE,
-    LOW_VARINTS,
     METADATA,
     PADDING,
     SHORT_VARINTS,
@@ -41,7 +40,6 @@ from etcdkit.storage.wal.record import (
 _FRAME_HEAD: Final = struct.Struct("<Q3sIBc").pack
 _ENTRY_HEAD: Final = b"\x08\x02\x10"
 _SHORT: Final = SHORT_VARINTS
-_LOW: Final = LOW_VARINTS
 
 
 class Cut:
@@ -183,10 +181,9 @@ class Encoder:
             index = entry.index
             data = entry.data
             size = len(data)
-            if size and index < 1 << 28:
+            if size:
                 # The same bytes as Entry.encode().
-                index_bytes = _LOW[index & 16383] + _SHORT[index >> 14] if index >= 16384 else _SHORT[index]
-                body = b'%b%b"%b%b' % (prefix, index_bytes, encode_varint(size), data)
+                body = b'%b%b"%b%b' % (prefix, encode_varint(index), encode_varint(size), data)
             else:
                 body = _encode_rare_entry(entry)
             crc = extend(crc, body)

@@ -25,7 +25,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from etcdkit.base.varint import LAST_GROUPS, MORE_GROUPS, decode_varint, encode_varint
+from etcdkit.base.varint import LAST_GROUPS, decode_varint, encode_varint
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE_V2, ENTRY_NORMAL, ConfState, Entry, HardState
 
@@ -51,10 +51,8 @@ PAD_TOP_BYTE: Final = [0] + [0x80 | 8 - n for n in range(1, 8)]
 FRAME_FLAGS: Final = [[(top | marks << MARKS_SHIFT) << 56 for top in PAD_TOP_BYTE] for marks in range(16)]
 PADDING: Final = [b"\0" * (-n % 8) for n in range(8)]
 
-# Tables of numbers as varints: those of one and two bytes, and the two low bytes of longer ones (14 bits, "more
-# follows"). They replace a function call per number on hot paths.
+# The varints of one and two bytes. The table replaces a function call per number on hot paths.
 SHORT_VARINTS: Final = LAST_GROUPS
-LOW_VARINTS: Final = MORE_GROUPS
 
 
 class MalformedRecord(Exception):

@@ -24,7 +24,7 @@ from typing import Final
 import google_crc32c
 
 from etcdkit.base.invariant import LogRefused
-from etcdkit.base.varint import decode_varint
+from etcdkit.base.varint import decode_varint, encode_low_groups
 from etcdkit.storage.wal.file_bytes import PIECE_BYTES, Readable, has_only_zeros
 from etcdkit.storage.wal.frames import (
     RECORD_HEAD_BYTES_MAX,
@@ -40,7 +40,6 @@ from etcdkit.storage.wal.record import (
     FRAME_HEAD_BYTES,
     LAST_OF_WRITE,
     LENGTH_MASK,
-    LOW_VARINTS,
     MARKS_SHIFT,
     METADATA,
     PAD_MASK,
@@ -136,8 +135,8 @@ class Segment:
                     == b"\x08%c\x10%b%b%b\x1a%b"
                     % (
                         data[start + 1],
-                        LOW_VARINTS[next_crc & 16383],
-                        LOW_VARINTS[next_crc >> 14 & 16383],
+                        encode_low_groups(next_crc),
+                        encode_low_groups(next_crc >> 14),
                         SHORT_VARINTS[next_crc >> 28],
                         SHORT_VARINTS[payload_size],
                     )
