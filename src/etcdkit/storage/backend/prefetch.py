@@ -38,7 +38,7 @@ DISK_CHECK_SECONDS: Final = 0.003
 READ_AHEAD_SHARE_MAX: Final = 0.5
 # Scans load whole windows. Cloud disks limit the number of requests, and neighbouring pages are often needed soon.
 WINDOW_BYTES: Final = 128 * 1024
-# How far a scan prefetches in one round. A sync of the WAL may queue behind it: 8 ms at 125 MB/s.
+# How far a scan prefetches in one round. A sync of the WAL may queue behind two rounds: 17 ms at 125 MB/s.
 AHEAD_WINDOWS: Final = 8
 AHEAD_LEAVES: Final = 128
 # So many of those are searched for values at once. The others arrive meanwhile.
