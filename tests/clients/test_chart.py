@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from etcdkit.embed.auto_join.grpc_client import read_password
 from etcdkit.embed.settings.flags import parse_arguments
 from tests.certificates import Authority
 from tests.clients.helm import CHART, Refused, read_objects, render, run_helm
@@ -95,6 +96,18 @@ def test_values_reach_the_pods_unchanged(everything):
         assert (pod["nodeSelector"], pod["tolerations"]) == ({"disk": "ssd"}, [{"key": "store"}])
         assert pod["imagePullSecrets"] == [{"name": "registry"}]
         assert pod["containers"][0]["image"] == "localhost:5000/etcdkit:1"
+
+
+@pytest.mark.parametrize("secret", [b"secret", b"\xef\xbb\xbf a:\xc3\xa9 \r\nmore\r\n"])
+def test_the_backup_reads_the_password_as_a_joining_member_does(everything, tmp_path, secret):
+    file = tmp_path / "password"
+    file.write_bytes(secret)
+    script = pod_of(everything["Deployment/cart-etcd-backup"])["containers"][0]["command"][-1]
+    login = script.replace("/secrets/root/password", str(file)).partition("exec etcdctl")[0]
+
+    user = subprocess.check_output(["sh", "-c", f"{login}printenv ETCDCTL_USER"])
+
+    assert user == b"root:%s\n" % read_password(str(file))
 
 
 def test_two_releases_share_no_name(everything):
@@ -187,7 +200,7 @@ def test_the_startup_probe_succeeds_only_with_authentication_on(tmp_path, flags)
         assert ctl("user", "add", "root:earlier")
 
         assert not probe("")
-        assert probe(f"{password}\r\n")
+        assert probe(f"\ufeff{password}\r\n")
         assert probe("outdated")
 
         assert not ctl("get", "key")

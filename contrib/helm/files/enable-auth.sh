@@ -12,7 +12,8 @@ case $status in
 *) echo "$status"; exit 1 ;;
 esac
 
-password=$(head -n 1 "$2" | tr -d '\r')
+# As for --auto-join-password-file, a byte order mark is not part of the password.
+password=$(head -n 1 "$2" | tr -d '\r' | sed 's/^\xef\xbb\xbf//')
 set_password() { printf '%s\n' "$password" "$password" | etcdctl user "$1" root; }
 set_password add || set_password passwd || exit
 etcdctl auth enable

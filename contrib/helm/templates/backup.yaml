@@ -25,7 +25,7 @@ spec:
             - -c
             - |
               {{- if .Values.passwordSecret }}
-              export ETCDCTL_USER="root:$(head -n 1 /secrets/root/password | tr -d '\r')"
+              export ETCDCTL_USER="root:$(head -n 1 /secrets/root/password | tr -d '\r' | sed 's/^\xef\xbb\xbf//')"
               {{- end }}
               exec etcdctl snapshot save --every={{ .Values.backup.every }} --keep={{ int .Values.backup.keep }} /data/{{ $name }}
           resources:
