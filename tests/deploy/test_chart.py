@@ -132,6 +132,26 @@ def test_one_member_waits_for_its_password_and_grows_to_five(release):
     release.check_writes()
 
 
+def test_a_restore_cannot_end_beside_the_claim_of_a_dropped_member(release):
+    release.prepare_secrets()
+    release.write_values({"members": 1})
+    release.size = 1
+    release.follow("Install")
+    release.create_claim("data-etcd-2")
+    release.upgrade("flags.log-level=warn")
+
+    release.upgrade("stopped=true")
+    with pytest.raises(AssertionError, match="data-etcd-2 belongs to a dropped member"):
+        release.upgrade("stopped=false")
+    release.kubectl("delete", "pvc", "data-etcd-2")
+    release.upgrade("stopped=false")
+
+    release.wait_ready()
+    release.start_writer("etcd-client")
+    release.check_writes()
+    check_needs_password(release)
+
+
 def test_a_cluster_from_the_released_files_keeps_its_data(release):
     release.apply_released("0.6")
     release.start_writer("etcd-client")

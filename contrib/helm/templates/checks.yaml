@@ -30,5 +30,14 @@
     {{- if le (mul 2 $.Values.members) (int64 .spec.replicas) }}
       {{- fail "so few members are no quorum of this cluster, and need a restore; see docs/deploy/helm.md" }}
     {{- end }}
+
+    {{- /* After a restore, the volumes of dropped members could start the old cluster beside the new one. */}}
+    {{- if has "stopped" (first .spec.template.spec.containers).command }}
+      {{- range untilStep (int $.Values.members) 5 1 }}
+        {{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .) }}
+          {{- fail (printf "the claim %s belongs to a dropped member: delete it first; see docs/deploy/helm.md" .metadata.name) }}
+        {{- end }}
+      {{- end }}
+    {{- end }}
   {{- end }}
 {{- end }}
