@@ -29,6 +29,9 @@ fi
 if command -v "$python" >/dev/null; then
   "$python" -c 'import ensurepip, venv' 2>/dev/null || need python3-venv
   "$python" -c 'import os, sys, sysconfig; sys.exit(not os.path.exists(sysconfig.get_path("include") + "/Python.h"))' || need python3-dev
+elif [ -n "${PYTHON:-}" ]; then
+  echo "PYTHON=$PYTHON: there is no such program" >&2
+  exit 1
 else
   need "python3 python3-venv python3-dev"
 fi

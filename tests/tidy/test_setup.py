@@ -92,6 +92,13 @@ def test_all_missing_packages_are_named_at_once(tmp_path, has_compiler):
     assert done.stderr.endswith(f"install {packages}\n" if has_compiler else f"install gcc {packages}\n")
 
 
+def test_a_mistyped_python_is_named():
+    environment = os.environ | {"PYTHON": "pyhton3"}
+    done = subprocess.run([REPOSITORY / "tools/setup.sh"], env=environment, capture_output=True, text=True, check=False)
+
+    assert (done.returncode, done.stderr) == (1, "PYTHON=pyhton3: there is no such program\n")
+
+
 def test_headers_are_looked_for_with_cppflags(tmp_path):
     for name in ("bash", "dirname", "id", "cc"):
         (tmp_path / name).symlink_to(shutil.which(name))
