@@ -35,12 +35,12 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince, traf
         return V2Api()
     v2store = server.state.v2store
     auth = AuthStoreV2(server.v2_keys, v2store, server.passwords, server.log)
-    access = V2Access(
-        auth,
-        server.log,
-        are_names_users=config.client_cert_auth,
-        is_read_only=lambda: is_open_unasked(server, config) and not v2store.has_had_keys,
-    )
+
+    def is_read_only() -> bool:
+        return is_open_unasked(server, config) and not v2store.has_had_keys
+
+    access = V2Access(auth, server.log, are_names_users=config.client_cert_auth, is_read_only=is_read_only)
+    server.budget.is_v2_read_only = is_read_only
     traffic.is_v2_protected = lambda: access.is_checked
     members = MembersHandler(
         server.membership,

@@ -35,6 +35,10 @@ def _needs_no_user(headers: Headers) -> bool:
     return False
 
 
+def _serves_no_v2() -> bool:
+    return True
+
+
 class Budget:
     """The pools of one member or proxy."""
 
@@ -58,6 +62,7 @@ class Budget:
         self.stalls: Final = Stalls([self.uploads, self.anonymous, self.responses, self.lists, self.streams])
         # Whether authentication is on, and a request has no valid token. This only chooses its pool.
         self.lacks_token: Callable[[Headers], bool] = _needs_no_user
+        self.is_v2_read_only: Callable[[], bool] = _serves_no_v2
         # For calls whose connection is not known.
         self.common: Final = Accounts(self, "")
 

@@ -90,9 +90,9 @@ class HttpFlow:
             self._update_registration()
 
     def _choose_account(self, scope: Scope) -> Account:
-        """The v2 API has users of its own, and guests."""
-        is_anonymous = not scope["path"].startswith("/v2/") and self._budget.lacks_token(scope["headers"])
-        return self.accounts.anonymous if is_anonymous else self.accounts.uploads
+        if scope["path"].startswith("/v2/") and not self._budget.is_v2_read_only():
+            return self.accounts.uploads  # the v2 API has users of its own, and guests
+        return self.accounts.anonymous if self._budget.lacks_token(scope["headers"]) else self.accounts.uploads
 
     def set_buffered(self, size: int) -> None:
         """Count the bytes in the transport's buffer. A response that is written at once stays there."""
