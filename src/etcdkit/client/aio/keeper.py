@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from etcdkit.client.aio.lifecycle import AsyncLifecycle
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, AsyncOutcome, resolve
@@ -21,9 +21,11 @@ class AsyncKeeper(Generic[AnyClient]):
     """For one holder, from now on. A thin client has neither a lifecycle nor a spare."""
 
     def __init__(self, client: AnyClient) -> None:
-        self.spare: AnyClient = getattr(client, "_spare", client)
-        self.lifecycle: AsyncLifecycle = getattr(self.spare, "owner_lifecycle", None) or AsyncLifecycle()
-        self.block: AbstractAsyncContextManager[object] = getattr(client, "_spare", nullcontext())
+        spare: Any = getattr(client, "_spare", None)
+        has_spare = isinstance(getattr(spare, "owner_lifecycle", None), AsyncLifecycle)  # a mock has every attribute
+        self.spare: AnyClient = spare if has_spare else client
+        self.lifecycle: AsyncLifecycle = spare.owner_lifecycle if has_spare else AsyncLifecycle()
+        self.block: AbstractAsyncContextManager[object] = spare if has_spare else nullcontext()
         self._client = client
         self.closings = self.lifecycle.closings
 

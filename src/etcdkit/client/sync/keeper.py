@@ -10,7 +10,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from etcdkit.client.sync.lifecycle import Lifecycle
 from etcdkit.client.sync.runtime import Background, Flag, Outcome, resolve
@@ -22,9 +22,11 @@ class Keeper(Generic[AnyClient]):
     """For one holder, from now on. A thin client has neither a lifecycle nor a spare."""
 
     def __init__(self, client: AnyClient) -> None:
-        self.spare: AnyClient = getattr(client, "_spare", client)
-        self.lifecycle: Lifecycle = getattr(self.spare, "owner_lifecycle", None) or Lifecycle()
-        self.block: AbstractContextManager[object] = getattr(client, "_spare", nullcontext())
+        spare: Any = getattr(client, "_spare", None)
+        has_spare = isinstance(getattr(spare, "owner_lifecycle", None), Lifecycle)  # a mock has every attribute
+        self.spare: AnyClient = spare if has_spare else client
+        self.lifecycle: Lifecycle = spare.owner_lifecycle if has_spare else Lifecycle()
+        self.block: AbstractContextManager[object] = spare if has_spare else nullcontext()
         self._client = client
         self.closings = self.lifecycle.closings
 
