@@ -187,10 +187,9 @@ class SlicedWriteTxn(WriteTxn):
             if len(run) == self.slice_kvs:
                 yield
         ordered = iter(merge(*runs))
-        count = max(self.slice_kvs // 4, 1)  # each key also leaves its lease, so a whole slice would take 6 ms
-        while some := list(islice(ordered, count)):
+        while some := list(islice(ordered, self.slice_kvs)):
             self.keyspace.counters.deletes += self.delete(some)
-            if len(some) == count:
+            if len(some) == self.slice_kvs:
                 yield
         return b""
 
