@@ -8,6 +8,8 @@ Rules
   * Kinds of work, such as "reads" or "watches", take turns, and so do the tasks of one kind. So none starves, and a
     thousand tasks of one kind do not slow down the others.
   * A kind runs for its share, and no further kind begins once the allowance is spent. At least one runs in each turn.
+  * In a long turn, one share for all tasks of a kind would leave each almost nothing. So further tasks get a share,
+    too, until the kind has run for half as long as the rest of the turn, or for a whole allowance.
   * Applying, committing and compacting must keep up with the writes. They never wait, and charge their time instead.
   * Ticks, peer messages, keep-alives and other small requests never come here.
 
@@ -45,6 +47,7 @@ class TurnAllowance:
         self._waiting: dict[str, deque[Step]] = {}
         self._is_due = False
         self._charged_seconds = 0.0  # since `_run` last began
+        self._scheduled_at = 0.0
         self._share_ends_at = 0.0
         self.running_kind = ""
 
@@ -65,28 +68,35 @@ class TurnAllowance:
     def _schedule(self) -> None:
         if self._waiting and not self._is_due:
             self._is_due = True
+            self._scheduled_at = self._stopwatch()
             self._loop.call_soon(self._run)
 
     def _run(self) -> None:
-        ends_at = self._stopwatch() + TURN_SECONDS - self._charged_seconds
+        now = self._stopwatch()
+        ends_at = now + TURN_SECONDS - self._charged_seconds
+        kind_seconds = min((now - self._scheduled_at) / 2, TURN_SECONDS)
         self._charged_seconds = 0.0
         try:
             for kind in list(self._waiting):
-                self._run_share(kind)
+                self._run_share(kind, kind_seconds)
                 if self._stopwatch() >= ends_at:
                     break
         finally:
             self._is_due = False
             self._schedule()
 
-    def _run_share(self, kind: str) -> None:
+    def _run_share(self, kind: str, kind_seconds: float) -> None:
         steps = self._waiting[kind]
         self.running_kind = kind
-        self._share_ends_at = self._stopwatch() + (JSON_SHARE_SECONDS if kind in JSON_KINDS else SHARE_SECONDS)
+        share_seconds = JSON_SHARE_SECONDS if kind in JSON_KINDS else SHARE_SECONDS
+        now = self._stopwatch()
+        ends_at = now + max(share_seconds, kind_seconds)
         try:
             for _ in range(len(steps)):  # a step that queues itself again waits for the next turn
+                self._share_ends_at = min(now + share_seconds, ends_at)
                 steps.popleft()()
-                if not self.has_time():
+                now = self._stopwatch()
+                if now >= ends_at:
                     break
         finally:
             self.running_kind = ""

@@ -18,12 +18,14 @@ class TimedTurns:
         self.now = 0.0
         self.turn = 0
         self.apply_seconds = 0.0
+        self.unsliced_seconds = 0.0
         self.seconds_by_turn = Counter()
         self.allowance = get_allowance(self.loop, lambda: self.now)
         self.count_turn()
 
     def count_turn(self):
         self.turn += 1
+        self.now += self.unsliced_seconds
         self.allowance.charge(self.apply_seconds)
         self.loop.call_soon(self.count_turn)
 
@@ -97,6 +99,21 @@ def test_applying_takes_time_from_other_work_but_starves_none(apply_seconds, kin
         ends = await asyncio.gather(*(run_in_turns(turns.job(100), kind) for kind in "abc"))
 
         assert ends == [pytest.approx(300 / kinds_in_a_turn, abs=4)] * 3
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(
+    "tasks, unsliced_seconds, sliced_seconds",
+    [(50, 0.001, SHARE_SECONDS), (50, 0.008, 0.004), (50, 1.0, TURN_SECONDS), (1, 1.0, SHARE_SECONDS)],
+)
+def test_many_tasks_get_more_time_only_in_turns_that_are_long_anyway(tasks, unsliced_seconds, sliced_seconds):
+    async def scenario():
+        turns = TimedTurns()
+        turns.unsliced_seconds = unsliced_seconds
+        await asyncio.gather(*(run_in_turns(turns.job(50, 0.0001)) for _ in range(tasks)))
+
+        assert max(turns.seconds_by_turn.values()) == pytest.approx(sliced_seconds, abs=0.0002)
 
     asyncio.run(scenario())
 
