@@ -8,7 +8,7 @@ need not become objects first. The text comes in chunks, so a large response is 
 from __future__ import annotations
 
 from base64 import b64encode
-from io import StringIO
+from io import BytesIO
 from typing import Final
 
 from etcdkit.api.gateway.go_json import write_text
@@ -33,7 +33,7 @@ class JsonEncoder:
     def __init__(self, schema: MessageSchema, message: Content) -> None:
         """If `message` is a list, it is emptied: each piece is freed once it is written."""
         self.is_done = False
-        self._text = StringIO()
+        self._text = BytesIO()
         self._steps = _message_steps(schema, message, self._text)
 
     def chunk_steps(self) -> Steps[bytes]:
@@ -44,7 +44,7 @@ class JsonEncoder:
             yield
         else:
             self.is_done = True
-        chunk = self._text.getvalue().encode()
+        chunk = self._text.getvalue()
         self._text.seek(0)
         self._text.truncate()
         return chunk
@@ -60,41 +60,42 @@ def write_steps(schema: MessageSchema, message: Content) -> Steps[bytes]:
     return b"".join(chunks)
 
 
-def _message_steps(schema: MessageSchema, message: Content, text: StringIO) -> Steps[None]:
+def _message_steps(schema: MessageSchema, message: Content, text: BytesIO) -> Steps[None]:
     values: _Values = {}
     reader = _Reader(message)
     while _read_fields(schema, reader, values):
         yield
-    text.write("{")
+    text.write(b"{")
     comma = ""
     for field in schema.fields:
         found = values.get(field.number)
         if found is None:
             continue
+        label = f'{comma}"{field.name}":'.encode()
         if field.is_repeated:
-            text.write(f'{comma}"{field.name}":')
+            text.write(label)
             yield from _list_steps(field, found, text)
         elif field.type_ is not None and not isinstance(found[-1], int):
-            text.write(f'{comma}"{field.name}":')
+            text.write(label)
             yield from _message_steps(field.type_, found[-1], text)
         elif found[-1] or field.oneof:
-            text.write(f'{comma}"{field.name}":{_write(field, found[-1])}')
+            text.write(label + _write(field, found[-1]))
         else:
             continue
         comma = ","
-    text.write("}")
+    text.write(b"}")
 
 
-def _list_steps(field: MessageField, items: list[int | Content], text: StringIO) -> Steps[None]:
+def _list_steps(field: MessageField, items: list[int | Content], text: BytesIO) -> Steps[None]:
     items.reverse()
-    text.write("[")
+    text.write(b"[")
     while items:
         item = items.pop()
         if field.type_ is not None and not isinstance(item, int):
             yield from _message_steps(field.type_, item, text)
         else:
             text.write(_write(field, item))
-        text.write("," if items else "]")
+        text.write(b"," if items else b"]")
         if not len(items) % _STEP_ITEMS or text.tell() >= CHUNK_CHARACTERS:
             yield
 
@@ -159,21 +160,21 @@ class _Reader:
         return parts[0] if len(parts) == 1 else parts
 
 
-def _write(field: MessageField, value: int | Content) -> str:
+def _write(field: MessageField, value: int | Content) -> bytes:
     kind = field.kind
     if not isinstance(value, int):
         if kind == BYTES:
-            return f'"{b64encode(join(value)).decode()}"'
+            return b'"%s"' % b64encode(join(value))
         if kind == TEXT:
-            return write_text(join(value).decode("utf-8", "replace"))
+            return write_text(join(value).decode("utf-8", "replace")).encode()
         raise InvariantError(f"{field.name} is no number on the wire")
     if kind == BOOL:
-        return "true" if value else "false"
+        return b"true" if value else b"false"
     if kind == UINT32:
-        return str(value)
+        return b"%d" % value
     if kind == ENUM:
-        return _write_enum(field, value)
-    return f'"{value - _RANGE if kind == INT64 and value >= _SIGN else value}"'
+        return _write_enum(field, value).encode()
+    return b'"%d"' % (value - _RANGE if kind == INT64 and value >= _SIGN else value)
 
 
 def _write_enum(field: MessageField, value: int) -> str:
