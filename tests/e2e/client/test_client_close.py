@@ -476,3 +476,28 @@ async def test_a_lease_accepts_a_mock_that_wraps_its_client(client):
         async with block(lease_class(spy, 600)) as lease:
             assert await done(client.lease_time_left(lease))
         assert await done(client.lease_time_left(lease)) is None
+
+
+def test_a_loop_that_was_closed_with_a_held_lock_is_freed(server):
+    """In a process of its own, because asyncio warns about the tasks that were not cancelled."""
+    program = f"""
+import asyncio, gc, weakref
+from etcdkit import AsyncClient
+
+client, loop = AsyncClient({server.endpoint!r}, timeout={PATIENCE_SECONDS}), asyncio.new_event_loop()
+lock = client.lock("abandoned")
+loop.run_until_complete(lock.acquire())
+loop.close()
+left = weakref.ref(loop)
+del loop, lock
+
+async def go_on():
+    async with client, client.lock("next"):
+        pass
+
+asyncio.run(go_on())
+gc.collect()
+gc.collect()
+print(left())
+"""
+    assert subprocess.check_output([sys.executable, "-c", program], text=True, timeout=PATIENCE_SECONDS) == "None\n"

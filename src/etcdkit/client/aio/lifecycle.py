@@ -32,7 +32,7 @@ class AsyncLifecycle:
 
     def __init__(self) -> None:
         self.closings = 0  # what has begun at a smaller count has begun before a `close`
-        self.closed_at: dict[int, int] = {}  # `closings`, by the hash of a home: the home would keep its loop alive
+        self.closed_at: dict[int, int] = {}  # `closings`, by the hash of a home, which a later event loop may reuse
         self.waits_ended_at = 0  # `closings` when the waits of all event loops were last ended
         self._blocks: list[object] = []  # the home of each open block
         self.leaving: set[object] = set()  # the callers whose `close` comes from the end of a block

@@ -217,7 +217,8 @@ def can_wait() -> bool:
 
 def current_home() -> object:
     """Return a value that is equal for all callers that can wait for the same background work."""
-    return os.getpid(), _find_loop()
+    loop = _find_loop()
+    return os.getpid(), loop and weakref.ref(loop)  # a block that never ends must not keep its closed loop alive
 
 
 async def resolve(outcome: AsyncOutcome[Value]) -> Value:
