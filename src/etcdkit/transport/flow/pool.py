@@ -166,6 +166,8 @@ class Pool:
         if not self.used_bytes or account.used_bytes + size <= self.minimum_bytes:
             return True
         if self._borrows and self._reserve.is_exhausted:
+            if 16 * (self.used_bytes + size) <= self._reserve.plan.budget_bytes:
+                return True  # watch events cannot wait and end no call, so they may have taken the margin, too
             return 3 * size <= self._reserve.free_bytes and self._is_small(account, size)
         if not self.is_tight or size <= self.open_bytes:
             return True

@@ -291,3 +291,15 @@ def test_model_calls_neither_deadlock_nor_starve_nor_exceed_the_bound(seed):
 
     hand.serve()
     assert not in_use(hand.budget) and not any(pool.debt_bytes or pool.excess_bytes for pool in hand.budget.pools)
+
+
+@pytest.mark.parametrize("kind", ["responses", "uploads"])
+def test_a_huge_watch_event_stops_no_small_call_of_another_kind(kind):
+    budget = ByHand(64 * MIB).budget
+    budget.open_accounts("watcher:1").streams.add(200 * MIB)
+    getattr(budget.open_accounts("slow:1"), kind).take(400 * KIB)
+
+    claims = [getattr(budget.open_accounts("other:1"), kind).try_claim(100 * KIB) for _ in range(100)]
+
+    assert budget.reserve.is_exhausted and claims[0] is not None
+    assert getattr(budget, kind).used_bytes <= 4 * MIB
