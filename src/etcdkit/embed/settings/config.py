@@ -16,7 +16,7 @@ from __future__ import annotations
 import os
 import sys
 import warnings
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any, Final
 
@@ -222,7 +222,14 @@ class Config(ServerSettings):
             raise ValueError(f"invalid enable_dashboard {self.enable_dashboard!r}; {choices_text(flag)}") from None
 
     def _convert_types(self) -> None:
-        """Programs pass values such as 1e4 or None for these fields. Compiled code accepts only the declared type."""
+        """Programs pass values such as 1e4 or None. Compiled code accepts only the declared type."""
+        for field in fields(Config):
+            value = getattr(self, field.name)
+            if field.type == "int" and isinstance(value, float) and value.is_integer():
+                object.__setattr__(self, field.name, int(value))
+            elif field.type == "bool" and value in (0, 1):
+                object.__setattr__(self, field.name, bool(value))
+        # Earlier releases accepted even more for these.
         for name in ("snapshot_count", "snapshot_catchup_entries", "max_snapshots", "max_wals"):
             count = getattr(self, name)
             if count is None or isinstance(count, float):
