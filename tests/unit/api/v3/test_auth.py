@@ -6,6 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
+from etcdkit.api.dashboard.app import TOKEN_HEADER
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.auth_pb2 import User, UserAddOptions
 from etcdkit.storage.schema import buckets
@@ -78,6 +79,9 @@ def test_the_budget_knows_which_uploads_have_no_user(tmp_path):
 
             assert lacks_token([]) and lacks_token([(b"token", b"\xff.1")])
             assert not lacks_token([(b"token", token)]) and not lacks_token([(b"authorization", b"Bearer " + token)])
+            of_dashboard = (TOKEN_HEADER.encode(), token)
+            assert not lacks_token([of_dashboard]) and lacks_token([(TOKEN_HEADER.encode(), b"")])
+            assert not lacks_token([(b"authorization", b"Basic dTpw"), of_dashboard])  # behind a proxy with a login
 
     asyncio.run(scenario())
 

@@ -14,11 +14,15 @@ from __future__ import annotations
 import hashlib
 import logging
 from collections.abc import Callable, Iterable
+from typing import Final
 
 from etcdkit.base.log import log_warn
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.request.auth_info import INVALID_TOKEN, NO_AUTH_INFO, AuthInfo
 from etcdkit.transport.grpc.call import Call
+
+# The last one is the dashboard's.
+TOKEN_HEADERS: Final = frozenset((b"token", b"authorization", b"x-etcd-token"))
 
 # Returns the common name in the verified client certificate of a call's connection, if common names are users; else
 # None.
@@ -52,9 +56,11 @@ class Authenticator:
         """Return whether authentication is on, and the head of a gRPC or HTTP request has no valid token."""
         if not self._auth.is_enabled:
             return False
-        for name, value in headers:
-            if name.removeprefix(b"grpc-metadata-") in (b"token", b"authorization"):
-                return self._auth.find_token(value.removeprefix(b"Bearer ")) is None
+        # One value for each name, because a check may verify a signature.
+        tokens = {name: value for name, value in headers if name.removeprefix(b"grpc-metadata-") in TOKEN_HEADERS}
+        for token in tokens.values():
+            if self._auth.find_token(token.removeprefix(b"Bearer ")) is not None:
+                return False
         return True
 
     def refuse_token(self, call: Call) -> AuthInfo:
