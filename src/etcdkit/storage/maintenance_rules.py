@@ -119,6 +119,11 @@ def check_spare_room(folder: Path, *, store_bytes: int) -> None:
     check_spool(folder, size_bytes=store_bytes)
 
 
+def check_spill_may_stay(folder: Path, *, store_bytes: int) -> None:
+    """Raise OSError if the WAL, the store or a defragmentation may need the space of the spilled Raft entries."""
+    check_room(folder, store_bytes, reserve_bytes=RESERVE_BYTES)
+
+
 def check_spool(folder: Path, *, size_bytes: int) -> None:
     """Raise OSError unless the unsent part of a snapshot may be written to a file."""
     # Twice the reserve, so that the next segment of the WAL does not end the snapshot.

@@ -150,7 +150,9 @@ class LogCompactor:
             needed = [each for each in needed if each >= lowest]
         self._describe_state(applied_index, conf_state)
         self._maybe_compact(min(needed, default=index))
-        if not self._spill.has_failed:
+        if self._spill.has_failed:
+            self._spill.drop_if_disk_is_low(self._store_bytes(), self._on_spilled)
+        else:
             self._spill_excess()
 
     def _report_memory(self) -> None:

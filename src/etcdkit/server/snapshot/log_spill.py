@@ -6,8 +6,8 @@ Rules
   * One job runs at a time, on the thread that writes the WAL. So new entries cannot arrive faster than old ones leave.
   * Entries stay in memory until their piece is written.
   * The files leave room for a defragmentation.
-  * A failure never stops the member. The entries stay in memory. But if others are on disk already, they all count as
-    compacted, because the WAL and the store may need that space. The follower then gets a snapshot.
+  * A failure never stops the member. The entries stay in memory. Those that are on disk already stay there, unless
+    a write has failed or the member may need their space. Then they count as compacted: the follower gets a snapshot.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from etcdkit.raft.errors import LogCompacted
 from etcdkit.raft.sizes import payload_size
 from etcdkit.raft.storage import MemoryStorage, SpilledPiece
 from etcdkit.server.consensus.disk_thread import DiskJobs
-from etcdkit.storage.maintenance_rules import check_spare_room
+from etcdkit.storage.maintenance_rules import check_spare_room, check_spill_may_stay
 from etcdkit.storage.spill_file import Extent, SpillFile
 
 # The event loop reads and decodes a piece in about a millisecond.
@@ -59,9 +59,12 @@ class LogSpill:
         storage = self._storage
         entries = storage.entries(storage.spilled_index() + 1, last_index + 1)
         pieces: list[SpilledPiece] = []
+        had_room = False
 
         def write() -> None:
+            nonlocal had_room
             check_spare_room(self._get_folder(), store_bytes=store_bytes + payload_size(entries))
+            had_room = True
             pieces.extend(map(self._write, _split(entries)))
 
         def finish(error: BaseException | None) -> None:
@@ -71,11 +74,28 @@ class LogSpill:
             else:
                 self._warn(error)
                 self.has_failed = True
-                must_drop = self._files and last_index >= storage.first_index()
+                # The free space does not show a quota, so `drop_if_disk_is_low` would not help after a failed write.
+                must_drop = had_room and self._files and last_index >= storage.first_index()
                 done(storage.compact(last_index) if must_drop else [])
 
         self.is_busy = True
         self._disk.submit(write, finish)
+
+    def drop_if_disk_is_low(self, store_bytes: int, done: Callable[[list[Entry]], None]) -> None:
+        """Call it in place of `begin` while `has_failed`. `done` is called only if the spilled entries are dropped."""
+        storage = self._storage
+        if self.is_busy or storage.spilled_index() < storage.first_index():
+            return
+
+        def finish(error: BaseException | None) -> None:
+            self.is_busy = False
+            if error is not None and storage.spilled_index() >= storage.first_index():
+                self._warn(error)
+                done(storage.compact(storage.spilled_index()))
+            self.release()
+
+        self.is_busy = True
+        self._disk.submit(partial(check_spill_may_stay, self._get_folder(), store_bytes=store_bytes), finish)
 
     def release(self) -> None:
         """Close the oldest file if all its entries are compacted. Only one, because the WAL waits meanwhile."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 
 import pytest
@@ -223,15 +224,47 @@ def test_the_files_leave_room_for_a_defragmentation_and_the_disk_is_tried_again(
     room_mib = 256 + 8 + 7
     monkeypatch.setattr("etcdkit.base.disk_space.free_bytes", lambda path: (room_mib - small.disk_mib()) * MIB)
     small.is_sending = True
-    for _ in range(20):
+    for _ in range(15):
         small.apply(1, LARGE)
         assert small.disk_mib() <= 7
-    assert (len(small), small.disk_mib()) == (12, 0)
+    assert len(small.storage.entries(1, 16)) == 15, "as many as without any room"
     room_mib = 1000
     small.apply(30, LARGE)
 
     assert len(small) > 20
     assert small.count_in_memory() <= 4
+
+
+@pytest.mark.parametrize("is_idle", [False, True])
+def test_the_files_stay_until_the_member_needs_their_space(small, monkeypatch, is_idle):
+    small.followers, small.is_sending = [0], True
+    small.apply(4, LARGE)
+    free_mib = 128 + 8
+    monkeypatch.setattr("etcdkit.base.disk_space.free_bytes", lambda path: free_mib * MIB)
+    small.apply(4, LARGE)
+    turns_wanted = small.turns_wanted
+    small.turn()
+    assert (len(small), small.disk_mib(), small.turns_wanted) == (8, 4, turns_wanted)
+    free_mib -= 1
+    if is_idle:
+        small.compactor.recheck_spilled()
+        small.turn()
+    else:
+        small.apply(2, LARGE)
+
+    assert (small.storage.first_index(), small.disk_mib()) == (5, 0)
+
+
+def test_a_failed_write_frees_the_files_although_the_disk_reports_room(small, monkeypatch):
+    def exceed_quota(*arguments):
+        raise OSError(errno.EDQUOT, os.strerror(errno.EDQUOT))
+
+    small.is_sending = True
+    small.apply(4, LARGE)
+    monkeypatch.setattr("etcdkit.storage.spill_file.write_whole", exceed_quota)
+    small.apply(2, LARGE)
+
+    assert (small.storage.first_index(), small.disk_mib()) == (7, 0)
 
 
 def test_a_snapshot_on_disk_does_not_wait_for_a_slow_follower():
