@@ -117,11 +117,14 @@ class AsyncClient:
         self.auth = AsyncAuth(self)
 
     async def __aenter__(self) -> AsyncClient:
-        self._lifecycle.enter_block()
+        if hasattr(self, "_lifecycle"):  # a fake in a program's tests may skip the constructor
+            self._lifecycle.enter_block()
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
-        if self._lifecycle.leave_block():
+        if not hasattr(self, "_lifecycle"):
+            await self.close()
+        elif self._lifecycle.leave_block():
             caller = current_caller()
             try:
                 self._lifecycle.leaving.add(caller)  # not an argument: the `close` of a subclass takes none

@@ -115,11 +115,14 @@ class Client:
         self.auth = Auth(self)
 
     def __enter__(self) -> Client:
-        self._lifecycle.enter_block()
+        if hasattr(self, "_lifecycle"):  # a fake in a program's tests may skip the constructor
+            self._lifecycle.enter_block()
         return self
 
     def __exit__(self, *exc_info: object) -> None:
-        if self._lifecycle.leave_block():
+        if not hasattr(self, "_lifecycle"):
+            self.close()
+        elif self._lifecycle.leave_block():
             caller = current_caller()
             try:
                 self._lifecycle.leaving.add(caller)  # not an argument: the `close` of a subclass takes none
