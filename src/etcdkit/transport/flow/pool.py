@@ -88,6 +88,15 @@ class Reserve:
     def is_exhausted(self) -> bool:
         return self.free_bytes < self._margin_bytes
 
+    @property
+    def is_exhausted_by_streams(self) -> bool:
+        """Whether the margin would be free if the streams kept to their share and their loan."""
+        size = self.free_bytes
+        for pool in self.pools:
+            if pool.kind == "streams":
+                size += pool.debt_bytes - pool.borrowed_bytes
+        return self.is_exhausted and size >= self._margin_bytes
+
     def wake_pools(self) -> None:
         for pool in self.pools:
             if pool.waiting_count:
@@ -166,7 +175,7 @@ class Pool:
         if not self.used_bytes or account.used_bytes + size <= self.minimum_bytes:
             return True
         if self._borrows and self._reserve.is_exhausted:
-            if 16 * (self.used_bytes + size) <= self._reserve.plan.budget_bytes:
+            if not self.is_tight and self._reserve.is_exhausted_by_streams:
                 return True  # watch events cannot wait and end no call, so they may have taken the margin, too
             return 3 * size <= self._reserve.free_bytes and self._is_small(account, size)
         if not self.is_tight or size <= self.open_bytes:

@@ -293,13 +293,17 @@ def test_model_calls_neither_deadlock_nor_starve_nor_exceed_the_bound(seed):
     assert not in_use(hand.budget) and not any(pool.debt_bytes or pool.excess_bytes for pool in hand.budget.pools)
 
 
-@pytest.mark.parametrize("kind", ["responses", "uploads"])
-def test_a_huge_watch_event_stops_no_small_call_of_another_kind(kind):
+@pytest.mark.parametrize("size", [100 * KIB, 3 * MIB // 2])
+@pytest.mark.parametrize("kind", ["responses", "uploads", "lists"])
+def test_beside_a_huge_watch_event_claims_wait_only_in_a_tight_pool(kind, size):
+    """Only there are stalled clients ended."""
     budget = ByHand(64 * MIB).budget
+    pool = getattr(budget, kind)
     budget.open_accounts("watcher:1").streams.add(200 * MIB)
-    getattr(budget.open_accounts("slow:1"), kind).take(400 * KIB)
+    getattr(budget.open_accounts("stalled:1"), kind).take(3 * MIB)
 
-    claims = [getattr(budget.open_accounts("other:1"), kind).try_claim(100 * KIB) for _ in range(100)]
+    for _ in range(100):
+        getattr(budget.open_accounts("other:1"), kind).try_claim(size)
 
-    assert budget.reserve.is_exhausted and claims[0] is not None
-    assert getattr(budget, kind).used_bytes <= 4 * MIB
+    assert budget.reserve.is_exhausted
+    assert pool.is_tight and pool.used_bytes <= pool.limit_bytes // 2 + size
