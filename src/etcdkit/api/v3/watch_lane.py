@@ -61,7 +61,8 @@ class FastLane:
         free_parts = PARTS_MAX - len(self._holders)
         if self._current is not None or not free_parts:
             return
-        spare_bytes = self._reserve.spare_bytes
+        # The first part needs no spare memory: one huge event for a slow client can take the whole reserve.
+        spare_bytes = self._reserve.spare_bytes if self._holders else self._reserve.limit_bytes
         for handler, size_bytes in self._waiting.items():
             if size_bytes <= spare_bytes and (free_parts > 1 or handler.drains):
                 del self._waiting[handler]

@@ -298,6 +298,20 @@ def test_replays_that_read_at_once_pass_slow_ones(server):
     assert all(handler.is_full for handler in slow) and not in_use(server.budget)
 
 
+def test_replays_pass_a_huge_unread_event_one_part_at_a_time(server):
+    server.put(b"a", bytes(MIB))
+    server.budget.open_accounts("slow:1").streams.add(3 * server.budget.total_bytes)
+    first = replay(server)
+    server.turns.wait()
+    second = replay(server)
+    assert len(hear(first.call)) == 1 and second.is_paused
+
+    first.on_drain()
+    server.turns.run()
+
+    assert len(hear(second.call)) == 1
+
+
 def test_slow_replays_get_few_parts_in_the_fast_lane_and_only_once(server):
     for _ in range(2):
         server.put(b"a", bytes(MIB))
