@@ -5,12 +5,13 @@
     await wait_for_turn(kind)          between two slices of a coroutine (base.tasks)
 
 Rules
-  * Kinds of work, such as "reads" or "watches", take turns, and so do the tasks of one kind. So none starves, and a
+  * Kinds of work, such as "reads" or "hashes", take turns, and so do the tasks of one kind. So none starves, and a
     thousand tasks of one kind do not slow down the others.
   * A kind runs for its share, and no further kind begins once the allowance is spent. At least one runs in each turn.
   * In a long turn, one share for all tasks of a kind would leave each almost nothing. So further tasks get a share,
     too, until the kind has run for half as long as the rest of the turn, or for a whole allowance.
-  * Applying, committing and compacting must keep up with the writes. They never wait, and charge their time instead.
+  * Applying, committing, compacting and the catch-up of watches must keep up with the writes. They never wait, and
+    charge their time instead.
   * Ticks, peer messages, keep-alives and other small requests never come here.
 
 A slice cannot be interrupted, so it should take about a millisecond at most.
@@ -64,6 +65,12 @@ class TurnAllowance:
         """Take time from the waiting work, for sliced work that could not wait."""
         if self._is_due:
             self._charged_seconds += seconds
+
+    def run_charged(self, step: Step) -> None:
+        """Call `step` now, and charge its time."""
+        began = self._stopwatch()
+        step()
+        self.charge(self._stopwatch() - began)
 
     def _schedule(self) -> None:
         if self._waiting and not self._is_due:

@@ -284,7 +284,8 @@ class GuardedScheduler:
         self._raft_loop = raft_loop
 
     def call_soon(self, callback: Callable[[], None], /) -> None:
-        get_allowance(self._loop).call_soon("watches", partial(self._raft_loop.guard, callback))
+        # If a step waited for its turn among other work, a watcher that is behind would never reach a flood of writes.
+        self._loop.call_soon(get_allowance(self._loop).run_charged, partial(self._raft_loop.guard, callback))
 
     def call_later(self, seconds: float, callback: Callable[[], None], /) -> object:
         return self._loop.call_later(seconds, self._raft_loop.guard, callback)

@@ -4,12 +4,14 @@ import asyncio
 import gc
 import weakref
 from collections import Counter
+from types import SimpleNamespace
 
 import pytest
 import uvloop
 
 from etcdkit.base.allowance import SHARE_SECONDS, TURN_SECONDS, get_allowance
 from etcdkit.base.tasks import run_in_turns, wait_for_turn
+from etcdkit.embed.grpc_methods import GuardedScheduler
 
 
 class TimedTurns:
@@ -114,6 +116,28 @@ def test_many_tasks_get_more_time_only_in_turns_that_are_long_anyway(tasks, unsl
         await asyncio.gather(*(run_in_turns(turns.job(50, 0.0001)) for _ in range(tasks)))
 
         assert max(turns.seconds_by_turn.values()) == pytest.approx(sliced_seconds, abs=0.0002)
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("apply_seconds, step_seconds", [(2 * TURN_SECONDS, 0), (0, 2 * TURN_SECONDS)])
+def test_watches_catch_up_in_every_turn_and_take_their_time_from_other_work(apply_seconds, step_seconds):
+    async def scenario():
+        turns = TimedTurns()
+        turns.apply_seconds = apply_seconds
+        scheduler = GuardedScheduler(turns.loop, SimpleNamespace(guard=lambda step: step()))
+        steps = []
+
+        def step():
+            steps.append(turns.turn)
+            turns.spend(step_seconds)
+            scheduler.call_soon(step)
+
+        scheduler.call_soon(step)
+        ends = await asyncio.gather(*(run_in_turns(turns.job(20), kind) for kind in "abc"))
+
+        assert steps == list(range(steps[0], turns.turn + 1))
+        assert ends == [pytest.approx(60, abs=4)] * 3
 
     asyncio.run(scenario())
 
