@@ -225,10 +225,12 @@ class Config(ServerSettings):
         """Programs pass values such as 1e4 or None. Compiled code accepts only the declared type."""
         for field in fields(Config):
             value = getattr(self, field.name)
-            if field.type == "int" and isinstance(value, float) and value.is_integer():
+            if field.type in ("int", "int | None") and isinstance(value, float) and value.is_integer():
                 object.__setattr__(self, field.name, int(value))
             elif field.type == "bool" and value in (0, 1):
                 object.__setattr__(self, field.name, bool(value))
+            elif field.default is False and value is None:  # None must not turn off what is on by default
+                object.__setattr__(self, field.name, False)
         # Earlier releases accepted even more for these.
         for name in ("snapshot_count", "snapshot_catchup_entries", "max_snapshots", "max_wals"):
             count = getattr(self, name)

@@ -35,6 +35,8 @@ def test_the_properties_of_the_first_release_remain():
         ("snapshot_catchup_entries", 5e3, 5_000),
         ("max_snapshots", 5.0, 5),
         ("max_wals", None, 0),
+        ("client_cert_auth", None, False),
+        ("memory_limit_bytes", 2e9, 2_000_000_000),
         ("compaction_batch_limit", 1e3, 1_000),
         ("quota_backend_bytes", 8e9, 8_000_000_000),
         ("unsafe_no_fsync", 1, True),
