@@ -48,6 +48,8 @@ STEP_BYTES_MAX: Final = 16 << 20
 PART_BYTES_MIN: Final = 4096
 # A client that takes less, about a second, reads at once. In ticks, so that a pause of the member does not count.
 MOMENT_TICKS: Final = 10
+# What a stream asks for before a large revision, whose response may have any size. For others it asks for less.
+UNKNOWN_BYTES: Final = OUTBOX_BYTES_MAX
 
 # Arguments: a stream's id; the bytes that its outbox would have; whether it was up to date a moment ago.
 HasRoom = Callable[[int, int, bool], bool]
@@ -275,17 +277,20 @@ class UnsyncedWatchers:
                 self._make_level(stream)
             return
         if self._source.is_large_revision(cursor):
-            batch = self._admit_streams(batch, OUTBOX_BYTES_MAX)
+            batch = self._admit_streams(batch, UNKNOWN_BYTES)
             for stream in batch:
                 stream.is_queued = True
             if batch:
                 self._jobs.append(self._streams_job(batch, cursor))
             return
         changes, last = self._history.read(cursor, self._delivery.revision)
-        batch = self._admit_streams(batch, sum([len(change.kv_bytes) for change in changes]))
+        batch = self._admit_streams(batch, min(sum([len(change.kv_bytes) for change in changes]), UNKNOWN_BYTES - 1))
         if not batch:
             return
         count = self._deliver_parts(changes, batch)
+        for watcher, _ in self._delivery.late:
+            if watcher.stream.blocked_ticks >= MOMENT_TICKS:
+                watcher.left_at = NO_REVISION  # the stream has not asked for the size of the previous values
         for stream in batch:
             stream.cursor = changes[count].revision if count < len(changes) else last + 1
             if stream.cursor > self._delivery.revision:
@@ -294,11 +299,12 @@ class UnsyncedWatchers:
                 self._enqueue(stream)
 
     def _admit_streams(self, batch: dict[Stream, None], size_bytes: int) -> dict[Stream, None]:
-        return {
-            stream: None
-            for stream in batch
-            if self._maybe_admit(stream, min(size_bytes, _portion_bytes(stream)), stream.blocked_ticks < MOMENT_TICKS)
-        }
+        admitted: dict[Stream, None] = {}
+        for stream in batch:
+            asked_bytes = size_bytes if size_bytes == UNKNOWN_BYTES else min(size_bytes, _portion_bytes(stream))
+            if self._maybe_admit(stream, asked_bytes, stream.blocked_ticks < MOMENT_TICKS):
+                admitted[stream] = None
+        return admitted
 
     def _deliver_parts(self, changes: list[Change], batch: dict[Stream, None]) -> int:
         """Deliver changes in parts, until a stream has most of its portion; return how many."""

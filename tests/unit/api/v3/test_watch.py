@@ -312,6 +312,28 @@ def test_replays_pass_a_huge_unread_event_one_part_at_a_time(server):
     assert len(hear(second.call)) == 1
 
 
+@pytest.mark.parametrize(("slice_kvs", "size", "is_large"), [(1, 1, True), (8, MIB, True), (8, 1, False)])
+def test_only_a_large_revision_waits_for_a_huge_unread_event(server, slice_kvs, size, is_large):
+    server.store.slice_kvs = slice_kvs
+    for number in range(8):
+        server.put(b"a%d" % number, bytes(size))
+    handler = server.open(FakeCall(room=1))
+    handler.on_message(create(key=b"a", range_end=b"b", prev_kv=True))
+    server.store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=b"a", range_end=b"b"))
+    server.put(b"other")
+    huge = server.budget.open_accounts("slow:1").streams.take(2 * server.budget.total_bytes)
+    for _ in range(MOMENT_TICKS):
+        server.tick(0.0)
+
+    handler.on_drain()
+    server.turns.run()
+    assert handler.is_paused == is_large
+
+    huge.release()
+    server.turns.run()
+    assert [len(response.events) for response in hear(handler.call)] == [0, 8]
+
+
 def test_slow_replays_get_few_parts_in_the_fast_lane_and_only_once(server):
     for _ in range(2):
         server.put(b"a", bytes(MIB))
