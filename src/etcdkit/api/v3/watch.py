@@ -33,7 +33,7 @@ from etcdkit.api.v3.watch_lane import FastLane
 from etcdkit.base.errors import INTERNAL, NoLeader, RequestTooManyRequests, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
-from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH
+from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX
 from etcdkit.state.watch.response import Item
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.flow.budget import Budget
@@ -218,7 +218,9 @@ class WatchApi:
 
     def _has_room(self, stream_id: int, size_bytes: int, is_recent: bool) -> bool:
         """Return whether a stream may get older events now. If not, it waits for a grant."""
-        if is_recent and not self._budget.streams.is_exhausted:
+        # Twice, because the next stream builds its copy of a huge response before it asks.
+        fits = size_bytes <= OUTBOX_BYTES_MAX or 2 * size_bytes <= self._budget.reserve.free_bytes
+        if is_recent and fits and not self._budget.streams.is_exhausted:
             return True
         handler = self._calls[stream_id]
         if handler.is_next:  # even if its grant has expired: a large revision takes many steps

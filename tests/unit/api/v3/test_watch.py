@@ -312,8 +312,11 @@ def test_replays_pass_a_huge_unread_event_one_part_at_a_time(server):
     assert len(hear(second.call)) == 1
 
 
-@pytest.mark.parametrize(("slice_kvs", "size", "is_large"), [(1, 1, True), (8, MIB, True), (8, 1, False)])
-def test_only_a_large_revision_waits_for_a_huge_unread_event(server, slice_kvs, size, is_large):
+@pytest.mark.parametrize(
+    ("slice_kvs", "size", "ticks", "is_large"),
+    [(1, 1, MOMENT_TICKS, True), (8, MIB, MOMENT_TICKS, True), (8, 2 * MIB, 0, True), (8, 1, MOMENT_TICKS, False)],
+)
+def test_only_a_large_revision_waits_for_a_huge_unread_event(server, slice_kvs, size, ticks, is_large):
     server.store.slice_kvs = slice_kvs
     for number in range(8):
         server.put(b"a%d" % number, bytes(size))
@@ -322,7 +325,7 @@ def test_only_a_large_revision_waits_for_a_huge_unread_event(server, slice_kvs, 
     server.store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=b"a", range_end=b"b"))
     server.put(b"other")
     huge = server.budget.open_accounts("slow:1").streams.take(2 * server.budget.total_bytes)
-    for _ in range(MOMENT_TICKS):
+    for _ in range(ticks):
         server.tick(0.0)
 
     handler.on_drain()
