@@ -224,6 +224,16 @@ class UnsyncedWatchers:
             stream.is_queued = False
             self._enqueue(stream)
 
+    def _slow_streams_job(self, batch: dict[Stream, None], revision: int) -> Iterator[None]:
+        """Ask for room only now, when the responses of the earlier jobs are counted."""
+        for stream in batch:
+            stream.is_queued = False
+        admitted = self._admit_streams({stream: None for stream in batch if not stream.is_closed}, UNKNOWN_BYTES)
+        for stream in admitted:
+            stream.is_queued = True
+        if admitted:
+            yield from self._streams_job(admitted, revision)
+
     def _watchers_job(self, members: list[Watcher], revision: int) -> Iterator[None]:
         large = self._delivery.begin_large(revision)
         with suppress(Compacted):  # the next step cancels them
@@ -277,11 +287,9 @@ class UnsyncedWatchers:
                 self._make_level(stream)
             return
         if self._source.is_large_revision(cursor):
-            batch = self._admit_streams(batch, UNKNOWN_BYTES)
             for stream in batch:
                 stream.is_queued = True
-            if batch:
-                self._jobs.append(self._streams_job(batch, cursor))
+            self._jobs.append(self._slow_streams_job(batch, cursor))
             return
         changes, last = self._history.read(cursor, self._delivery.revision)
         batch = self._admit_streams(batch, min(sum([len(change.kv_bytes) for change in changes]), UNKNOWN_BYTES - 1))

@@ -337,6 +337,32 @@ def test_only_a_large_revision_waits_for_a_huge_unread_event(server, slice_kvs, 
     assert [len(response.events) for response in hear(handler.call)] == [0, 8]
 
 
+@pytest.mark.parametrize(("unread_mib", "is_paused"), [(0, False), (12, False), (30, True)])
+@pytest.mark.parametrize("is_other_closed", [False, True])
+def test_a_large_revision_asks_for_room_when_its_job_begins(server, unread_mib, is_paused, is_other_closed):
+    server.store.slice_kvs = 1
+    for number in range(8):
+        server.put(b"a%d" % number)
+    handler, other = (server.open(FakeCall(room=1)) for _ in range(2))
+    for one in (handler, other):
+        one.on_message(create(key=b"a", range_end=b"b"))
+    server.store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=b"a", range_end=b"b"))
+    server.put(b"other")
+    handler.on_drain()
+    other.on_drain()
+    server.watches.sync_step()  # queues the job
+
+    unread = server.budget.open_accounts("slow:1").streams.take(unread_mib * MIB)
+    if is_other_closed:
+        server.api.closed(other)
+    server.turns.run()
+    assert handler.is_paused == is_paused
+
+    unread.release()
+    server.turns.run()
+    assert [len(response.events) for response in hear(handler.call)] == [0, 8]
+
+
 def test_slow_replays_get_few_parts_in_the_fast_lane_and_only_once(server):
     for _ in range(2):
         server.put(b"a", bytes(MIB))
