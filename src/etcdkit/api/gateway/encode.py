@@ -79,7 +79,8 @@ def _message_steps(schema: MessageSchema, message: Content, text: BytesIO) -> St
             text.write(label)
             yield from _message_steps(field.type_, found[-1], text)
         elif found[-1] or field.oneof:
-            text.write(label + _write(field, found[-1]))
+            text.write(label)
+            text.write(_write(field, found[-1]))
         else:
             continue
         comma = ","
@@ -153,7 +154,9 @@ class _Reader:
         while size:
             if not self.has_more():
                 raise InvariantError("a response ends inside a field")
-            part = self._piece[self._at : self._at + size]
+            part = self._piece
+            if self._at or size < len(part):  # in compiled code, a slice of the whole piece is a copy
+                part = part[self._at : self._at + size]
             self._at += len(part)
             size -= len(part)
             parts.append(part)
