@@ -33,7 +33,7 @@ from etcdkit.api.v3.watch_lane import FastLane
 from etcdkit.base.errors import INTERNAL, NoLeader, RequestTooManyRequests, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
-from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH
+from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX
 from etcdkit.state.watch.response import Item
 from etcdkit.state.watch.unsynced import UNKNOWN_BYTES
 from etcdkit.state.watch.watchable_store import WatchableStore
@@ -219,9 +219,11 @@ class WatchApi:
 
     def _has_room(self, stream_id: int, size_bytes: int, is_recent: bool) -> bool:
         """Return whether a stream may get older events now. If not, it waits for a grant."""
-        # A huge response is built before its size is known. So room must stay for a copy of this or an unread one.
-        copy_bytes = max(size_bytes, self._budget.streams.used_bytes)
-        fits = size_bytes < UNKNOWN_BYTES or size_bytes + copy_bytes <= self._budget.reserve.free_bytes
+        free_bytes = self._budget.reserve.free_bytes
+        if size_bytes == UNKNOWN_BYTES:  # it may be a copy of an unread response
+            fits = self._budget.streams.used_bytes + size_bytes <= free_bytes
+        else:  # twice, because the next stream builds its copy of a huge response before it asks
+            fits = size_bytes <= OUTBOX_BYTES_MAX or 2 * size_bytes <= free_bytes
         if is_recent and fits and not self._budget.streams.is_exhausted:
             return True
         handler = self._calls[stream_id]

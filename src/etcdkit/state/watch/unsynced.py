@@ -186,7 +186,9 @@ class UnsyncedWatchers:
 
     def _maybe_admit(self, stream: Stream, size_bytes: int, is_recent: bool) -> bool:
         """Return whether there is memory for so many bytes of older events. If not, pause the stream."""
-        if self.has_room(stream.stream_id, stream.outbox_bytes + size_bytes, is_recent):
+        if size_bytes != UNKNOWN_BYTES:
+            size_bytes += stream.outbox_bytes
+        if self.has_room(stream.stream_id, size_bytes, is_recent):
             return True
         stream.is_paused = True
         return False
