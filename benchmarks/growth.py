@@ -32,6 +32,8 @@ RATIO_MAX: Final = 2.0
 # Of each request. Their median leaves out the member's periodic work.
 REPEATS: Final = 50
 SETTLE_SECONDS: Final = 0.001
+# After the growth, so that its commit does not count as the cost of the first request.
+COMMIT_SECONDS: Final = 1.0
 # The operations of a transaction, or the calls in flight, while the state grows.
 BATCH: Final = 100
 LEASE: Final = 1
@@ -214,6 +216,7 @@ class Growth:
                 caller = Caller(channel)
                 for numbers in (range(size // FACTOR), range(size // FACTOR, size)):
                     self.grow(caller, numbers)
+                    time.sleep(COMMIT_SECONDS)
                     costs_us.append([_cpu_us(member, caller, request, repeats) for request in self.requests])
             except (EtcdError, TimeoutError) as error:
                 raise BenchError(f"a request failed: {error!r}") from error
