@@ -35,7 +35,6 @@ from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX
 from etcdkit.state.watch.response import Item
-from etcdkit.state.watch.unsynced import UNKNOWN_BYTES
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.pool import Account
@@ -88,7 +87,7 @@ class WatchApi:
         self._is_step_due = False
         self._backlog = Account(budget.streams, "")
         self._lane = FastLane(budget.reserve, loop, self._on_turn)
-        watches.limit_memory(self._has_room)
+        watches.limit_memory(self._has_room, self._count_free_bytes)
 
     def open(self, call: Call) -> WatchCall:
         """Open a watch call; the StreamMethod of Watch."""
@@ -214,19 +213,24 @@ class WatchApi:
         self.flush()
         for handler, steps in list(self._granted.items()):
             self._granted[handler] = steps - 1
-            if steps == 1 or not self._watches.has_work or self._watches.is_synced(handler.stream_id):
+            # The grant for a large response stays: it counts the response while that is built.
+            is_expired = steps == 1 and handler.granted_bytes <= OUTBOX_BYTES_MAX
+            if is_expired or not self._watches.has_work or self._watches.is_synced(handler.stream_id):
                 self._release(handler)
+
+    def _count_free_bytes(self) -> int:
+        """Return how large a response may be without a grant. Half of the budget stays for other calls."""
+        return max(self._budget.reserve.unused_bytes - self._budget.total_bytes // 2, OUTBOX_BYTES_MAX)
 
     def _has_room(self, stream_id: int, size_bytes: int, is_recent: bool) -> bool:
         """Return whether a stream may get older events now. If not, it waits for a grant."""
-        free_bytes = self._budget.reserve.free_bytes
-        if size_bytes == UNKNOWN_BYTES:  # it may be a copy of an unread response
-            fits = self._budget.streams.used_bytes + size_bytes <= free_bytes
-        else:  # twice, because the next stream builds its copy of a huge response before it asks
-            fits = size_bytes <= OUTBOX_BYTES_MAX or 2 * size_bytes <= free_bytes
+        fits = size_bytes <= OUTBOX_BYTES_MAX or size_bytes <= self._count_free_bytes()
         if is_recent and fits and not self._budget.streams.is_exhausted:
             return True
         handler = self._calls[stream_id]
+        if not fits and handler.granted_bytes < size_bytes and not handler.is_paused:
+            handler.is_next = False  # a grant for a small part does not cover it
+            self._release(handler)
         if handler.is_next:  # even if its grant has expired: a large revision takes many steps
             handler.is_next = False
             return True

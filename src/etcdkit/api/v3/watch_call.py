@@ -56,6 +56,10 @@ class WatchCall:
     def is_paused(self) -> bool:
         return self.claim is not None and self.claim.is_waiting
 
+    @property
+    def granted_bytes(self) -> int:
+        return self.claim.size if self.claim is not None and self.claim.is_granted else 0
+
     def on_message(self, message: bytes, /) -> None:
         self._owner.handle(self, message)
 

@@ -15,7 +15,6 @@ from typing import Final
 
 from etcdkit.api.v3.watch_call import Scheduler, WatchCall
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_MAX
-from etcdkit.state.watch.unsynced import UNKNOWN_BYTES
 from etcdkit.transport.flow.pool import Reserve
 
 TURN_SECONDS: Final = 1.0
@@ -65,8 +64,7 @@ class FastLane:
         spare_bytes = self._reserve.spare_bytes
         if not self._holders:
             # The first part needs no spare memory: one huge event for a slow client can take the whole reserve.
-            # But a part of unknown size may be another copy of that event.
-            spare_bytes = max(spare_bytes, min(self._reserve.limit_bytes, UNKNOWN_BYTES - 1))
+            spare_bytes = self._reserve.limit_bytes
         for handler, size_bytes in self._waiting.items():
             if size_bytes <= spare_bytes and (free_parts > 1 or handler.drains):
                 del self._waiting[handler]

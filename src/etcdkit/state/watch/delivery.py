@@ -134,32 +134,37 @@ class Delivery:
             if not stream.is_slow if batch is None else stream in batch:
                 self._send(stream, bucket, units, last)
 
-    def begin_large(self, revision: int) -> LargeRevision:
+    def begin_large(self, revision: int, first_bytes_max: int) -> LargeRevision:
         return LargeRevision(
-            revision, self._source, fragment_bytes_max=self._fragment_bytes_max, bytes_max=JOINED_BYTES_MAX
+            revision,
+            self._source,
+            fragment_bytes_max=self._fragment_bytes_max,
+            first_bytes_max=first_bytes_max,
+            bytes_max=JOINED_BYTES_MAX,
         )
 
     def deliver_steps(
-        self, revision: int, slices: Iterable[Sequence[Change]], batch: Collection[Stream]
+        self, revision: int, slices: Iterable[Sequence[Change]], batch: Collection[Stream], first_bytes_max: int
     ) -> Iterator[None]:
         """Do the same for a large revision, yielding between slices; the last step sends.
 
         The streams must be slow meanwhile: then no watchers are attached to them, which would miss earlier slices.
         """
-        large = self.begin_large(revision)
+        large = self.begin_large(revision, first_bytes_max)
         groups: dict[tuple[WatchedRange, int], None] = {}
         for changes in slices:
             for watched, events in self._index.match(changes).items():
                 for bits, buckets in tuple(watched.variants.items()):
-                    if _has_receiver(buckets, batch):
+                    if _has_receiver(buckets, batch) and not large.is_dropped((watched, bits)):
                         groups[watched, bits] = None
                         yield from large.add_steps((watched, bits), events, bits)
             yield
         for watched, bits in groups:
             buckets = watched.variants.get(bits, {})
-            if (watched, bits) in large.postponed:
+            if large.is_dropped((watched, bits)):
                 self._defer(buckets, revision, batch)
-            self._send_to_group(buckets, large.units((watched, bits)), revision, batch)
+            else:
+                self._send_to_group(buckets, large.units((watched, bits)), revision, batch)
 
     def _defer(self, buckets: dict[Stream, Bucket], first_revision: int, batch: Collection[Stream] | None) -> None:
         """Detach the watchers that would get these events now: they are synced on their own."""
@@ -173,6 +178,8 @@ class Delivery:
         self._index.detach(watcher)
         watcher.had_events = True
         watcher.left_at = first_revision
+        if not watcher.stream.is_slow:
+            watcher.stream.blocked_ticks = 0  # it was up to date until now
         self.late.append((watcher, first_revision))
 
     def _send_response(self, buckets: dict[Stream, Bucket], units: list[Unit], head: bytes, last: int) -> None:

@@ -3,8 +3,9 @@
 A watcher gets all events of a revision at once, but to encode 100,000 of them takes a second. So each group of watchers
 with equal keys and options has a response that grows, and that is sent after the last slice.
 
-Memory is bounded. The first group always gets its response. The others share a limit; a group that exceeds it is
-postponed, and needs another pass. Its watchers are unsynced until then.
+Memory is bounded. The first group has a limit of its own. Beyond it, its response is only measured, so that its
+watchers can ask for that much memory. The others share a limit; a group that exceeds it is postponed. Both need another
+pass, and their watchers are unsynced until then.
 """
 
 from __future__ import annotations
@@ -24,9 +25,14 @@ KEPT_PREVIOUS_BYTES_MAX: Final = 8192
 class LargeRevision:
     """The responses for one revision, by group."""
 
-    def __init__(self, revision: int, source: PreviousValues, *, fragment_bytes_max: int, bytes_max: int) -> None:
+    def __init__(
+        self, revision: int, source: PreviousValues, *, fragment_bytes_max: int, first_bytes_max: int, bytes_max: int
+    ) -> None:
         self.revision = revision
         self.postponed: set[Hashable] = set()
+        self.first_bytes = 0
+        self._first_bytes_max = first_bytes_max
+        self._first_group: Hashable = None
         self._source = source
         self._fragment_bytes_max = fragment_bytes_max
         self._room_bytes = bytes_max
@@ -55,16 +61,28 @@ class LargeRevision:
     def _add(self, group: Hashable, chunks: list[Content], bits: int) -> None:
         if not chunks:
             return
+        if self._first_group is None:
+            self._first_group = group
         response = self._responses.setdefault(group, UnitBuilder(bits, self._fragment_bytes_max))
         response.add(chunks)
-        if group != next(iter(self._responses)):
+        if group == self._first_group:
+            self.first_bytes += sum(map(size_of, chunks))
+        else:
             self._room_bytes -= sum(map(size_of, chunks))
             if self._room_bytes < 0:
                 self._room_bytes += response.size
                 self.postponed.add(group)
-                del self._responses[group]
+        if self.is_dropped(group):
+            del self._responses[group]
+
+    def is_dropped(self, group: Hashable) -> bool:
+        """Return whether the response of a group has exceeded its limit."""
+        if group == self._first_group:
+            return self.first_bytes > self._first_bytes_max
+        return group in self.postponed
 
     def units(self, group: Hashable) -> list[Unit]:
-        """Return what the watchers of a group get: one unit, or none if they have no events or are postponed."""
+        """Return what the watchers of a group get: one unit, or none if they have no events."""
+        assert not self.is_dropped(group)
         response = self._responses.get(group)
         return [] if response is None else [response.finish(self.revision)]

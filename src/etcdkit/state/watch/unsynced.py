@@ -12,7 +12,8 @@ A large revision is a job of many steps. Its streams or watchers are in no queue
 show only when they are loaded: then `load_previous` stops, and the revision is large for those watchers alone.
 
 Older events are made for each stream, so a step first asks `has_room`. If refused, the stream is paused: what was
-refused is in no queue until `resume`.
+refused is in no queue until `resume`. The size of a large revision is not known before. So its response is built within
+`count_free_bytes`; a larger one is measured, and built again when `has_room` agrees.
 
 Nothing is read above `Delivery.revision`: newer changes come with the next notify.
 
@@ -28,12 +29,14 @@ from itertools import islice
 from typing import Final
 
 from etcdkit.base.errors import Compacted
+from etcdkit.base.memory_limit import UNLIMITED_BYTES
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import Backlog
 from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
 from etcdkit.state.watch.event import LARGE_PREVIOUS_BYTES, PREV_KV, ChangeSource, Unit, WatchEvent, load_previous
 from etcdkit.state.watch.history_reader import HistoryReader
+from etcdkit.state.watch.large_revision import LargeRevision
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
 from etcdkit.state.watch.watcher import ATTACHED, GONE, NO_REVISION, UNSYNCED, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
@@ -48,8 +51,6 @@ STEP_BYTES_MAX: Final = 16 << 20
 PART_BYTES_MIN: Final = 4096
 # A client that takes less, about a second, reads at once. In ticks, so that a pause of the member does not count.
 MOMENT_TICKS: Final = 10
-# What a stream asks for before a large revision, whose response may have any size. For others it asks for less.
-UNKNOWN_BYTES: Final = OUTBOX_BYTES_MAX
 
 # Arguments: a stream's id; the bytes that its outbox would have; whether it was up to date a moment ago.
 HasRoom = Callable[[int, int, bool], bool]
@@ -71,6 +72,7 @@ class UnsyncedWatchers:
         self, index: WatcherGroup, delivery: Delivery, source: ChangeSource, backlog: Backlog, history: HistoryReader
     ) -> None:
         self.has_room: HasRoom = always_has_room
+        self.count_free_bytes: Callable[[], int] = lambda: UNLIMITED_BYTES
         self._history = history
         self._ticks = 0
         self._index = index
@@ -186,9 +188,7 @@ class UnsyncedWatchers:
 
     def _maybe_admit(self, stream: Stream, size_bytes: int, is_recent: bool) -> bool:
         """Return whether there is memory for so many bytes of older events. If not, pause the stream."""
-        if size_bytes != UNKNOWN_BYTES:
-            size_bytes += stream.outbox_bytes
-        if self.has_room(stream.stream_id, size_bytes, is_recent):
+        if self.has_room(stream.stream_id, stream.outbox_bytes + size_bytes, is_recent):
             return True
         stream.is_paused = True
         return False
@@ -218,8 +218,10 @@ class UnsyncedWatchers:
 
     def _streams_job(self, batch: dict[Stream, None], revision: int) -> Iterator[None]:
         cursor = revision
+        is_recent = all(_is_recent(stream) for stream in batch)
+        bytes_max = self.count_free_bytes() if is_recent else OUTBOX_BYTES_MAX
         with suppress(Compacted):  # the next step cancels their watchers
-            yield from self._delivery.deliver_steps(revision, self._source.slices_of(revision), batch)
+            yield from self._delivery.deliver_steps(revision, self._source.slices_of(revision), batch, bytes_max)
             cursor += 1
         for stream in batch:
             stream.cursor = cursor
@@ -230,33 +232,49 @@ class UnsyncedWatchers:
         """Ask for room only now, when the responses of the earlier jobs are counted."""
         for stream in batch:
             stream.is_queued = False
-        admitted = self._admit_streams({stream: None for stream in batch if not stream.is_closed}, UNKNOWN_BYTES)
+        admitted = self._admit_streams({stream: None for stream in batch if not stream.is_closed}, OUTBOX_BYTES_MAX)
         for stream in admitted:
             stream.is_queued = True
         if admitted:
             yield from self._streams_job(admitted, revision)
 
     def _watchers_job(self, members: list[Watcher], revision: int) -> Iterator[None]:
-        large = self._delivery.begin_large(revision)
+        large = self._delivery.begin_large(revision, self.count_free_bytes())
         with suppress(Compacted):  # the next step cancels them
-            for changes in self._source.slices_of(revision):
-                members = [watcher for watcher in members if watcher.state == UNSYNCED]
-                if not members:
-                    return
-                by_key = SortedKeys(changes)
-                for key, end, bits in dict.fromkeys([(w.key, w.range_end, w.bits) for w in members]):
-                    if (key, end, bits) not in large.postponed:
-                        yield from large.add_steps((key, end, bits), by_key.select(key, end, revision), bits)
-                yield
+            yield from self._encode_large(large, members)
+            admitted: list[Watcher] = []
             for watcher in members:
-                group = (watcher.key, watcher.range_end, watcher.bits)
-                # A delivery has handed the revision over, so the first pass needs no grant.
-                is_recent = watcher.left_at == revision and watcher.large_revision == revision
-                watcher.left_at = NO_REVISION
-                if watcher.state == UNSYNCED and not watcher.stream.is_blocked and group not in large.postponed:
-                    if self._send_to(watcher, large.units(group), revision, is_recent) is None:
-                        watcher.cursor = revision + 1
+                group = _group_of(watcher)
+                if group in large.postponed or not _can_receive(watcher):
+                    continue
+                is_recent = watcher.left_at == revision and _is_recent(watcher.stream)
+                if large.is_dropped(group):
+                    if self._maybe_admit(watcher.stream, large.first_bytes, is_recent):
+                        admitted.append(watcher)
+                elif self._send_to(watcher, large.units(group), revision, is_recent) is None:
+                    watcher.cursor = revision + 1
+            if admitted:
+                yield from self._send_measured(admitted, revision)
         self._watchers.extend(members)
+
+    def _send_measured(self, admitted: list[Watcher], revision: int) -> Iterator[None]:
+        large = self._delivery.begin_large(revision, UNLIMITED_BYTES)
+        yield from self._encode_large(large, admitted)
+        units = large.units(_group_of(admitted[0]))
+        for watcher in admitted:
+            if _can_receive(watcher) and self._delivery.send_to(watcher, units, revision) is None:
+                watcher.cursor = revision + 1
+
+    def _encode_large(self, large: LargeRevision, members: list[Watcher]) -> Iterator[None]:
+        for changes in self._source.slices_of(large.revision):
+            groups = dict.fromkeys([_group_of(watcher) for watcher in members if watcher.state == UNSYNCED])
+            if not groups:
+                return
+            by_key = SortedKeys(changes)
+            for key, end, bits in groups:
+                if (key, end, bits) not in large.postponed:
+                    yield from large.add_steps((key, end, bits), by_key.select(key, end, large.revision), bits)
+            yield
 
     # -- streams
 
@@ -294,13 +312,10 @@ class UnsyncedWatchers:
             self._jobs.append(self._slow_streams_job(batch, cursor))
             return
         changes, last = self._history.read(cursor, self._delivery.revision)
-        batch = self._admit_streams(batch, min(sum([len(change.kv_bytes) for change in changes]), UNKNOWN_BYTES - 1))
+        batch = self._admit_streams(batch, sum([len(change.kv_bytes) for change in changes]))
         if not batch:
             return
         count = self._deliver_parts(changes, batch)
-        for watcher, _ in self._delivery.late:
-            if watcher.stream.blocked_ticks >= MOMENT_TICKS:
-                watcher.left_at = NO_REVISION  # the stream has not asked for the size of the previous values
         for stream in batch:
             stream.cursor = changes[count].revision if count < len(changes) else last + 1
             if stream.cursor > self._delivery.revision:
@@ -311,8 +326,7 @@ class UnsyncedWatchers:
     def _admit_streams(self, batch: dict[Stream, None], size_bytes: int) -> dict[Stream, None]:
         admitted: dict[Stream, None] = {}
         for stream in batch:
-            asked_bytes = size_bytes if size_bytes == UNKNOWN_BYTES else min(size_bytes, _portion_bytes(stream))
-            if self._maybe_admit(stream, asked_bytes, stream.blocked_ticks < MOMENT_TICKS):
+            if self._maybe_admit(stream, min(size_bytes, _portion_bytes(stream)), _is_recent(stream)):
                 admitted[stream] = None
         return admitted
 
@@ -453,6 +467,19 @@ class UnsyncedWatchers:
         compacted = encode_compact_revision(self._source.compact_revision)
         data = delivery.header_without_revision() + watcher.id_field + CANCELED + compacted
         delivery.put(stream, data, len(data))
+
+
+def _group_of(watcher: Watcher) -> tuple[bytes, bytes | None, int]:
+    return watcher.key, watcher.range_end, watcher.bits
+
+
+def _can_receive(watcher: Watcher) -> bool:
+    stream = watcher.stream
+    return watcher.state == UNSYNCED and not stream.is_blocked and stream.outbox_bytes < OUTBOX_BYTES_HIGH
+
+
+def _is_recent(stream: Stream) -> bool:
+    return stream.blocked_ticks < MOMENT_TICKS
 
 
 def _portion_bytes(stream: Stream) -> int:

@@ -85,6 +85,12 @@ class Reserve:
         return size + min(max(standby_bytes, 0), self._overdraft_bytes)
 
     @property
+    def unused_bytes(self) -> int:
+        """As `free_bytes`, but the pools' excess counts in full."""
+        size = self.plan.budget_bytes + self.limit_bytes + self._overdraft_bytes
+        return min(self.free_bytes, size - sum([pool.used_bytes for pool in self.pools]))
+
+    @property
     def is_exhausted(self) -> bool:
         return self.free_bytes < self._margin_bytes
 

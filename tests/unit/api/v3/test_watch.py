@@ -17,7 +17,6 @@ from etcdkit.api.v3.watch_lane import PARTS_MAX
 from etcdkit.base.errors import EtcdError, NoLeader
 from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2
-from etcdkit.state.mvcc.answer import SLICE_KVS
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.watch.unsynced import MOMENT_TICKS
 from etcdkit.state.watch.watchable_store import WatchableStore
@@ -311,74 +310,6 @@ def test_replays_pass_a_huge_unread_event_one_part_at_a_time(server):
     server.turns.run()
 
     assert len(hear(second.call)) == 1
-
-
-@pytest.mark.parametrize(
-    ("count", "size", "ticks", "is_large"),
-    [
-        (SLICE_KVS + 1, 1, MOMENT_TICKS, True),
-        (8, MIB, MOMENT_TICKS, True),
-        (8, 2 * MIB, 0, True),
-        (8, 1, MOMENT_TICKS, False),
-    ],
-)
-def test_only_a_large_revision_waits_for_a_huge_unread_event(server, count, size, ticks, is_large):
-    for number in range(count):
-        server.put(b"a%d" % number, bytes(size))
-    handler = server.open(FakeCall(room=1))
-    handler.on_message(create(key=b"a", range_end=b"b", prev_kv=True))
-    server.store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=b"a", range_end=b"b"))
-    server.put(b"other")
-    huge = server.budget.open_accounts("slow:1").streams.take(2 * server.budget.total_bytes)
-    for _ in range(ticks):
-        server.tick(0.0)
-
-    handler.on_drain()
-    server.turns.run()
-    assert handler.is_paused == is_large
-
-    huge.release()
-    server.turns.run()
-    assert [len(response.events) for response in hear(handler.call)] == [0, count]
-
-
-@pytest.mark.parametrize(("unread_mib", "is_paused"), [(0, False), (12, False), (30, True)])
-@pytest.mark.parametrize("is_other_closed", [False, True])
-def test_a_large_revision_asks_for_room_when_its_job_begins(server, unread_mib, is_paused, is_other_closed):
-    for number in range(SLICE_KVS + 1):
-        server.put(b"a%d" % number)
-    handler, other = (server.open(FakeCall(room=1)) for _ in range(2))
-    for one in (handler, other):
-        one.on_message(create(key=b"a", range_end=b"b"))
-    server.store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=b"a", range_end=b"b"))
-    server.put(b"other")
-    handler.on_drain()
-    other.on_drain()
-    server.watches.sync_step()  # queues the job
-
-    unread = server.budget.open_accounts("slow:1").streams.take(unread_mib * MIB)
-    if is_other_closed:
-        server.api.closed(other)
-    server.turns.run()
-    assert handler.is_paused == is_paused
-
-    unread.release()
-    server.turns.run()
-    assert [len(response.events) for response in hear(handler.call)] == [0, SLICE_KVS + 1]
-
-
-def test_a_live_response_that_fits_passes_a_huge_unread_event(server):
-    for number in range(6):
-        server.put(b"a%d" % number, bytes(MIB))
-    handler = server.open(FakeCall())
-    handler.on_message(create(key=b"a", range_end=b"b", prev_kv=True))
-    server.budget.open_accounts("slow:1").streams.take(28 * MIB)
-
-    server.store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=b"a", range_end=b"b"))
-    server.put(b"other")
-    server.turns.run()
-
-    assert [len(response.events) for response in hear(handler.call)] == [0, 6]
 
 
 def test_slow_replays_get_few_parts_in_the_fast_lane_and_only_once(server):

@@ -57,7 +57,7 @@ class Model:
         self.bookmarks = 0
         self.has_memory = True
         self.paused: set[int] = set()
-        self.harness.watches.limit_memory(self._has_room)
+        self.harness.watches.limit_memory(self._has_room, lambda: HUGE if self.has_memory else 0)
 
     def _has_room(self, stream: int, size_bytes: int, is_recent: bool) -> bool:
         if not self.has_memory and size_bytes > LARGE:
