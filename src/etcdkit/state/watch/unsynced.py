@@ -200,7 +200,8 @@ class UnsyncedWatchers:
         revision = self._delivery.revision
         batch = dict.fromkeys([stream for stream in streams if not stream.is_slow])
         if batch:
-            self._jobs.appendleft(self._streams_job(batch, revision))
+            # An interrupted job keeps its unfinished response, which may have taken the free memory.
+            self._jobs.appendleft(self._streams_job(batch, revision, interrupts=bool(self._jobs)))
             self.unsent_revisions += 1
         for stream in batch:
             stream.is_queued = True
@@ -216,10 +217,10 @@ class UnsyncedWatchers:
                 self._jobs.popleft()
                 self.unsent_revisions = max(self.unsent_revisions - 1, 0)
 
-    def _streams_job(self, batch: dict[Stream, None], revision: int) -> Iterator[None]:
+    def _streams_job(self, batch: dict[Stream, None], revision: int, *, interrupts: bool) -> Iterator[None]:
         cursor = revision
         is_recent = all(_is_recent(stream) for stream in batch)
-        bytes_max = self.count_free_bytes() if is_recent else OUTBOX_BYTES_MAX
+        bytes_max = self.count_free_bytes() if is_recent and not interrupts else OUTBOX_BYTES_MAX
         with suppress(Compacted):  # the next step cancels their watchers
             yield from self._delivery.deliver_steps(revision, self._source.slices_of(revision), batch, bytes_max)
             cursor += 1
@@ -236,7 +237,7 @@ class UnsyncedWatchers:
         for stream in admitted:
             stream.is_queued = True
         if admitted:
-            yield from self._streams_job(admitted, revision)
+            yield from self._streams_job(admitted, revision, interrupts=False)
 
     def _watchers_job(self, members: list[Watcher], revision: int) -> Iterator[None]:
         large = self._delivery.begin_large(revision, self.count_free_bytes())

@@ -161,3 +161,26 @@ def test_a_stream_may_close_before_its_job_begins(server):
     server.turns.run()
 
     assert count_events(handler) == [SLICE_KVS + 1]
+
+
+def test_a_new_large_revision_is_not_built_beside_an_unfinished_response(server):
+    put_keys(server, 16, 16)
+    for number in range(SLICE_KVS + 1):
+        server.put(b"c%d" % number, bytes(8000))
+    first, second = watch(server), server.open(FakeCall())
+    second.on_message(create(key=b"c", range_end=b"d", prev_kv=True))
+    assert hear(second.call)[0].created
+    server.store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=b"a", range_end=b"b"))
+    server.put(b"other")
+    for _ in range(8):
+        server.watches.sync_step()
+
+    server.store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=b"c", range_end=b"d"))
+    server.put(b"other")
+    assert not first.call.written
+    while not first.call.written:
+        server.turns.callbacks.pop(0)()
+    assert count_events(second) == []
+
+    server.turns.run()
+    assert (count_events(first), count_events(second)) == ([16], [SLICE_KVS + 1])
