@@ -87,7 +87,7 @@ class WatchApi:
         self._is_step_due = False
         self._backlog = Account(budget.streams, "")
         self._lane = FastLane(budget.reserve, loop, self._on_turn)
-        watches.limit_memory(self._has_room, self._count_free_bytes)
+        watches.limit_memory(self._has_room, self._find_response_limit)
 
     def open(self, call: Call) -> WatchCall:
         """Open a watch call; the StreamMethod of Watch."""
@@ -219,15 +219,22 @@ class WatchApi:
                 self._release(handler)
 
     def _count_free_bytes(self) -> int:
-        """Return how large a response may be without a grant. Half of the budget stays for other calls."""
-        return max(self._budget.reserve.unused_bytes - self._budget.total_bytes // 2, OUTBOX_BYTES_MAX)
+        """Return what a response may take without a grant. Half of the budget stays for other calls."""
+        return self._budget.reserve.unused_bytes - self._budget.total_bytes // 2
+
+    def _find_response_limit(self) -> int:
+        """Return the size of a response that fits, whichever call gets it."""
+        copies = max([handler.copies for handler in self._calls.values()], default=1.0)
+        return max(int(self._count_free_bytes() / copies), OUTBOX_BYTES_MAX)
 
     def _has_room(self, stream_id: int, size_bytes: int, is_recent: bool) -> bool:
         """Return whether a stream may get older events now. If not, it waits for a grant."""
-        fits = size_bytes <= OUTBOX_BYTES_MAX or size_bytes <= self._count_free_bytes()
+        handler, fits = self._calls[stream_id], True
+        if size_bytes > OUTBOX_BYTES_MAX:
+            size_bytes = int(size_bytes * handler.copies)
+            fits = size_bytes <= self._count_free_bytes()
         if is_recent and fits and not self._budget.streams.is_exhausted:
             return True
-        handler = self._calls[stream_id]
         if not fits and handler.granted_bytes < size_bytes and not handler.is_paused:
             handler.is_next = False  # a grant for a small part does not cover it
             self._release(handler)

@@ -10,12 +10,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, Protocol
 
+from etcdkit.api.v3.local import LocalCall, WebOrigin
 from etcdkit.state.watch.response import Item
 from etcdkit.transport.flow.pool import Claim
 from etcdkit.transport.grpc.call import Call
 
 # From this size on, a response is not copied for each of its receivers.
 SHARED_BYTES_MIN: Final = 4096
+# The gateway holds a response and its JSON, whose values are in base64.
+JSON_COPIES: Final = 1 + 4 / 3
 
 
 class Scheduler(Protocol):
@@ -59,6 +62,12 @@ class WatchCall:
     @property
     def granted_bytes(self) -> int:
         return self.claim.size if self.claim is not None and self.claim.is_granted else 0
+
+    @property
+    def copies(self) -> float:
+        """The memory that an unread response takes, as a multiple of its size."""
+        local = self.call.connection
+        return JSON_COPIES if isinstance(local, LocalCall) and isinstance(local.origin, WebOrigin) else 1.0
 
     def on_message(self, message: bytes, /) -> None:
         self._owner.handle(self, message)

@@ -13,7 +13,7 @@ show only when they are loaded: then `load_previous` stops, and the revision is 
 
 Older events are made for each stream, so a step first asks `has_room`. If refused, the stream is paused: what was
 refused is in no queue until `resume`. The size of a large revision is not known before. So its response is built within
-`count_free_bytes`; a larger one is measured, and built again when `has_room` agrees.
+`find_response_limit`; a larger one is measured, and built again when `has_room` agrees.
 
 Nothing is read above `Delivery.revision`: newer changes come with the next notify.
 
@@ -72,7 +72,7 @@ class UnsyncedWatchers:
         self, index: WatcherGroup, delivery: Delivery, source: ChangeSource, backlog: Backlog, history: HistoryReader
     ) -> None:
         self.has_room: HasRoom = always_has_room
-        self.count_free_bytes: Callable[[], int] = lambda: UNLIMITED_BYTES
+        self.find_response_limit: Callable[[], int] = lambda: UNLIMITED_BYTES
         self._history = history
         self._ticks = 0
         self._index = index
@@ -220,7 +220,7 @@ class UnsyncedWatchers:
     def _streams_job(self, batch: dict[Stream, None], revision: int, *, interrupts: bool) -> Iterator[None]:
         cursor = revision
         is_recent = all(_is_recent(stream) for stream in batch)
-        bytes_max = self.count_free_bytes() if is_recent and not interrupts else OUTBOX_BYTES_MAX
+        bytes_max = self.find_response_limit() if is_recent and not interrupts else OUTBOX_BYTES_MAX
         with suppress(Compacted):  # the next step cancels their watchers
             yield from self._delivery.deliver_steps(revision, self._source.slices_of(revision), batch, bytes_max)
             cursor += 1
@@ -240,7 +240,7 @@ class UnsyncedWatchers:
             yield from self._streams_job(admitted, revision, interrupts=False)
 
     def _watchers_job(self, members: list[Watcher], revision: int) -> Iterator[None]:
-        large = self._delivery.begin_large(revision, self.count_free_bytes())
+        large = self._delivery.begin_large(revision, self.find_response_limit())
         with suppress(Compacted):  # the next step cancels them
             yield from self._encode_large(large, members)
             admitted: list[Watcher] = []

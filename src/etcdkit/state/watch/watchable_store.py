@@ -175,11 +175,11 @@ class WatchableStore:
         if stream.is_blocked:
             self._catch_up.unblock(stream)
 
-    def limit_memory(self, has_room: HasRoom, count_free_bytes: Callable[[], int] | None = None) -> None:
+    def limit_memory(self, has_room: HasRoom, find_response_limit: Callable[[], int] | None = None) -> None:
         """Ask before a stream gets older events. `has_room` must not call this store."""
         self._catch_up.has_room = has_room
-        if count_free_bytes is not None:
-            self._catch_up.count_free_bytes = count_free_bytes
+        if find_response_limit is not None:
+            self._catch_up.find_response_limit = find_response_limit
 
     def resume(self, stream_id: int) -> None:
         """There is memory now for a stream that was refused."""

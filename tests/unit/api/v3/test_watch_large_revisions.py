@@ -1,9 +1,11 @@
 """Responses for large revisions beside unread ones. The member has 44 MiB, of which 8 stay for other calls."""
 
+import asyncio
 import tracemalloc
 
 import pytest
 
+from etcdkit.api.v3.local import LocalCall, WebOrigin
 from etcdkit.api.v3.watch import GRANTED_STEPS_MAX
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.answer import SLICE_KVS
@@ -73,7 +75,13 @@ def test_a_live_watch_waits_only_if_its_response_does_not_fit(server, count, mib
 @both_kinds
 @pytest.mark.parametrize(
     ("mib", "ticks", "waits"),
-    [(0, MOMENT_TICKS, False), (6, MOMENT_TICKS - 1, False), (6, SLOW_CLIENT_TICKS, True), (16, 0, True)],
+    [
+        (0, MOMENT_TICKS, False),
+        (6, MOMENT_TICKS - 1, False),
+        (6, SLOW_CLIENT_TICKS, True),
+        (16, 0, True),
+        (16, MOMENT_TICKS, True),
+    ],
 )
 def test_a_watch_that_is_behind_waits_if_it_is_slow_or_memory_is_short(server, count, mib, ticks, waits):
     put_keys(server, count, mib)
@@ -87,6 +95,26 @@ def test_a_watch_that_is_behind_waits_if_it_is_slow_or_memory_is_short(server, c
     unread.release()
     server.turns.run()
     assert count_events(handler) == [count] and not in_use(server.budget)
+
+
+async def make_gateway_call():
+    return LocalCall(b"", WebOrigin("gateway", "127.0.0.1:1", None))
+
+
+@both_kinds
+@pytest.mark.parametrize(("mib", "waits"), [(6, False), (8, True)])
+def test_only_a_gateway_watch_needs_room_for_json(server, count, mib, waits):
+    put_keys(server, count, mib)
+    grpc, gateway = watch(server), watch(server)
+    gateway.call.connection = asyncio.run(make_gateway_call())
+    unread = leave_unread(server, 20)
+
+    delete_keys(server)
+    assert count_events(grpc) == [count] and gateway.is_paused == waits
+
+    unread.release()
+    server.turns.run()
+    assert count_events(gateway) == [count] and not in_use(server.budget)
 
 
 @both_kinds
