@@ -64,16 +64,18 @@ class LargeRevision:
         if self._first_group is None:
             self._first_group = group
         response = self._responses.setdefault(group, UnitBuilder(bits, self._fragment_bytes_max))
-        response.add(chunks)
+        size = sum(map(size_of, chunks))
         if group == self._first_group:
-            self.first_bytes += sum(map(size_of, chunks))
+            self.first_bytes += size
+        elif size <= self._room_bytes:
+            self._room_bytes -= size
         else:
-            self._room_bytes -= sum(map(size_of, chunks))
-            if self._room_bytes < 0:
-                self._room_bytes += response.size
-                self.postponed.add(group)
+            self._room_bytes += response.size
+            self.postponed.add(group)
         if self.is_dropped(group):
             del self._responses[group]
+        else:
+            response.add(chunks)
 
     def is_dropped(self, group: Hashable) -> bool:
         """Return whether the response of a group has exceeded its limit."""
