@@ -12,7 +12,7 @@ from etcdkit.state.mvcc.answer import SLICE_KVS
 from etcdkit.state.watch.unsynced import MOMENT_TICKS
 from etcdkit.state.watch.watcher import SLOW_CLIENT_TICKS
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.api.v3.test_watch import create, hear
+from tests.unit.api.v3.test_watch import create, fill_all, hear
 from tests.unit.api.v3.test_watch import server as server
 from tests.unit.transport.flow.by_hand import MIB, in_use
 
@@ -173,6 +173,39 @@ def test_huge_responses_get_their_grants_one_after_the_other(server):
 
     server.turns.run()
     assert [count_events(handler) for handler in handlers] == [[count]] * 2 and not in_use(server.budget)
+
+
+@pytest.mark.parametrize(("mib", "waits"), [(0, False), (8, True)])
+def test_after_a_moment_only_large_previous_values_wait(server, mib, waits):
+    put_keys(server, 8, mib)
+    handler = watch(server, room=1)
+    delete_keys(server)
+    unread = leave_unread(server, 20)
+
+    drain_after(server, handler, MOMENT_TICKS)
+    assert handler.is_paused == waits
+
+    unread.release()
+    server.turns.run()
+    assert count_events(handler) == [8]
+
+
+def test_a_large_revision_asks_for_room_when_its_job_begins(server):
+    put_keys(server, SLICE_KVS + 1, 0)
+    handler = watch(server, room=1)
+    delete_keys(server)
+    for _ in range(MOMENT_TICKS):
+        server.tick(0.0)
+    handler.on_drain()
+    server.watches.sync_step()  # queues the job
+
+    release = fill_all(server.budget)
+    server.turns.run()
+    assert handler.is_paused
+
+    release()
+    server.turns.run()
+    assert count_events(handler) == [SLICE_KVS + 1]
 
 
 def test_a_stream_may_close_before_its_job_begins(server):
