@@ -119,6 +119,9 @@ class JobBackend(VirtualBackend):
     def check_spare_room(self) -> None:
         """A simulated snapshot takes no disk space."""
 
+    def needs_space_of_replaced_store(self) -> bool:
+        return False
+
     def start_defragment(self) -> NoReturn:
         raise JobError("defragmentation: a simulated store has no pages")
 

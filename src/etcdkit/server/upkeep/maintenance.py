@@ -98,6 +98,8 @@ class Maintenance:
     @asynccontextmanager
     async def _run(self, task: Task, name: str) -> AsyncIterator[None]:
         """Wait until the task may run. If it fails, only its request does, and the log has the cause."""
+        if task == Task.DEFRAGMENTATION and self._backend.needs_space_of_replaced_store():
+            log_info(self._log, "a defragmentation waits for disk space; a snapshot or hash may hold the previous file")
         try:
             async with self._schedule.admit(task):
                 yield

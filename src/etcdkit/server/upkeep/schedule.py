@@ -16,7 +16,7 @@ from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, EXCLUSIVE, MAP_READERS, Task
 from etcdkit.transport.flow.pool import Reserve
 
-MAP_POLL_SECONDS: Final = 0.02
+POLL_SECONDS: Final = 0.02
 
 
 class TaskSchedule:
@@ -43,19 +43,23 @@ class TaskSchedule:
         """Wait until the task may run."""
         self._counts[task] += 1
         try:
-            async with self._slots[task], self._exclusive if task in EXCLUSIVE else nullcontext():
+            async with self._slots[task]:
+                # Before the lock, so that compactions go on while a defragmentation waits for disk space.
                 while self._must_wait(task):
-                    await asyncio.sleep(MAP_POLL_SECONDS)
+                    await asyncio.sleep(POLL_SECONDS)
                 child_bytes = CHILD_BYTES if task == Task.CLIENT_SNAPSHOT else 0
                 self._reserve.child_bytes += child_bytes
                 try:
-                    yield
+                    async with self._exclusive if task in EXCLUSIVE else nullcontext():
+                        yield
                 finally:
                     self._reserve.child_bytes -= child_bytes
         finally:
             self._counts[task] -= 1
 
     def _must_wait(self, task: Task) -> bool:
+        if task == Task.DEFRAGMENTATION:
+            return self._backend.needs_space_of_replaced_store()
         if task == Task.CLIENT_SNAPSHOT and self._reserve.child_bytes and self._reserve.is_exhausted:
             return True
         return task in MAP_READERS and self._backend.is_map_waiting

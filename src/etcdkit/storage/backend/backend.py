@@ -42,7 +42,7 @@ from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import STORE_FILE, StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker
-from etcdkit.storage.maintenance_rules import check_spare_room
+from etcdkit.storage.maintenance_rules import check_copy, check_spare_room
 
 # How often flush checks whether a job still holds commits back.
 HOLD_POLL_SECONDS: Final = 0.001
@@ -257,6 +257,19 @@ class Backend(Layers):
     def check_spare_room(self) -> None:
         """Raise OSError unless the disk has plenty of room for another copy of the store."""
         check_spare_room(self.version.path.parent, store_bytes=self.size_bytes())
+
+    def needs_space_of_replaced_store(self) -> bool:
+        """Return whether a copy of the store does not fit now, and a replaced version has yet to free its space."""
+        self._cleanup.sweep()
+        is_exported = any(isinstance(job, ExportJob) and job.holds_replaced_store for job in self._jobs)
+        if not is_exported and not self._cleanup.holds_space:
+            return False
+        size = self.size_in_use_bytes()
+        try:
+            check_copy(self.version.path.parent, store_bytes=size, missing_bytes=size)
+        except OSError:
+            return True
+        return False
 
     def start_defragment(self) -> DefragmentJob:
         """Begin to replace the store by a repacked copy. poll() advances the job; the job's poll() tells the end."""

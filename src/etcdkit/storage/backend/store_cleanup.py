@@ -18,6 +18,10 @@ class StoreCleanup:
     def is_removing(self) -> bool:
         return bool(self._removals) and any(thread.is_alive() for thread in self._removals)
 
+    @property
+    def holds_space(self) -> bool:
+        return bool(self._waiting) or self.is_removing
+
     def add(self, version: StoreVersion) -> None:
         """Take a store version that is not written any more."""
         self._waiting.append(version)

@@ -20,7 +20,8 @@ from tests.unit.transport.flow.by_hand import ByHand
 
 
 def test_only_these_pairs_wait_for_each_other():
-    schedule, waited = TaskSchedule(SimpleNamespace(is_map_waiting=False), Reserve(MemoryPlan(1 << 30))), set()
+    backend = SimpleNamespace(is_map_waiting=False, needs_space_of_replaced_store=lambda: False)
+    schedule, waited = TaskSchedule(backend, Reserve(MemoryPlan(1 << 30))), set()
 
     async def enter(task):
         async with schedule.admit(task):

@@ -56,6 +56,13 @@ class ExportJob(ChildJob):
             raise InvariantError("the export is not complete")
         return self._size
 
+    @property
+    def holds_replaced_store(self) -> bool:
+        """Whether the child keeps a file open whose space would be free otherwise."""
+        if self._child is None or self._child.reading is None or self.is_over():
+            return False
+        return self._child.reading is not self._host.version
+
     def close(self) -> None:
         """Cancel the job if it still runs, and close the stream."""
         self.cancel()

@@ -9,6 +9,7 @@ A failed job raises its error in its poll(). It does not poison the backend, unl
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Protocol
 
 from etcdkit.storage.backend.store_version import StoreVersion
@@ -77,6 +78,9 @@ class Jobs:
 
     def __bool__(self) -> bool:
         return bool(self._jobs)
+
+    def __iter__(self) -> Iterator[Job]:
+        return iter(self._jobs)
 
     def add(self, job: Job) -> None:
         """Add a new job."""
