@@ -163,7 +163,7 @@ class CompactionRunner:
         await asyncio.sleep(WALK_PAUSE_SECONDS if self._is_awaited() else seconds)
 
     def _is_awaited(self) -> bool:
-        return self._schedule.has(Task.DEFRAGMENTATION)
+        return self._schedule.is_ready(Task.DEFRAGMENTATION)
 
     async def _wait_committed(self) -> None:
         while not self._backend.are_deletions_committed():

@@ -1,6 +1,6 @@
 """Admits a member's maintenance tasks by the rules in storage/maintenance_rules.py.
 
-Tasks that compete are admitted in the order of their arrival, so none can starve another.
+Tasks that compete are admitted in the order in which they become ready, so none can starve another.
 """
 
 from __future__ import annotations
@@ -29,10 +29,15 @@ class TaskSchedule:
         self._slots[Task.CLIENT_SNAPSHOT] = asyncio.Semaphore(reserve.plan.client_snapshots)
         self._exclusive = asyncio.Lock()
         self._counts: Counter[Task] = Counter()
+        self._held_back: Counter[Task] = Counter()
 
     def has(self, task: Task) -> bool:
         """Return whether such a task runs or waits."""
         return self._counts[task] > 0
+
+    def is_ready(self, task: Task) -> bool:
+        """Return whether such a task runs, or waits only for other tasks."""
+        return self.has(task) and not self._held_back[task]
 
     def is_full(self, task: Task) -> bool:
         """Return whether such a task would wait for others of its kind."""
@@ -45,8 +50,7 @@ class TaskSchedule:
         try:
             async with self._slots[task]:
                 # Before the lock, so that compactions go on while a defragmentation waits for disk space.
-                while self._must_wait(task):
-                    await asyncio.sleep(POLL_SECONDS)
+                await self._wait_for_resources(task)
                 child_bytes = CHILD_BYTES if task == Task.CLIENT_SNAPSHOT else 0
                 self._reserve.child_bytes += child_bytes
                 try:
@@ -56,6 +60,14 @@ class TaskSchedule:
                     self._reserve.child_bytes -= child_bytes
         finally:
             self._counts[task] -= 1
+
+    async def _wait_for_resources(self, task: Task) -> None:
+        self._held_back[task] += 1
+        try:
+            while self._must_wait(task):
+                await asyncio.sleep(POLL_SECONDS)
+        finally:
+            self._held_back[task] -= 1
 
     def _must_wait(self, task: Task) -> bool:
         if task == Task.DEFRAGMENTATION:

@@ -11,6 +11,7 @@ Without it the cluster refuses writes at the quota until an operator has compact
 from __future__ import annotations
 
 import logging
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
@@ -31,9 +32,11 @@ FREE_PERCENT_MIN: Final = 20
 # Watchers that reconnect, and transactions that compare revisions, usually need no older history.
 KEPT_REVISIONS: Final = 1_000
 
+_Work = Callable[[], Awaitable[None]]
+
 
 class SpaceGuard:
-    """See the top of the file. Every member has one; it does one thing at a time."""
+    """See the top of the file. Every member has one."""
 
     def __init__(
         self,
@@ -59,35 +62,40 @@ class SpaceGuard:
         self._tasks = tasks
         self._log = log
         self._next_check_at = 0.0
-        self._is_busy = False
+        # Compactions must go on while a defragmentation waits for disk space.
+        self._running: set[_Work] = set()
         self._has_compacted = False  # and that has not made room yet
         self._has_warned = False
 
     def tick(self, now: float) -> None:
         """Check the size, if it is time. Call it a few times a second."""
-        if self._percent == 0 or self._is_busy or now < self._next_check_at:
+        if self._percent == 0 or now < self._next_check_at:
             return
         self._next_check_at = now + CHECK_SECONDS
         limit = self._quota.limit_bytes
         if limit is None or self._backend.size_bytes() * 100 < limit * self._percent:
             self._has_compacted = self._has_warned = False
             return
-        self._is_busy = True
-        self._tasks.start(self._reclaim())
-
-    async def _reclaim(self) -> None:
         size = self._backend.size_bytes()
         free = size - self._backend.size_in_use_bytes()
+        if free * 100 >= size * FREE_PERCENT_MIN:
+            self._has_compacted = False
+            self._start_once(self._maintenance.defragment)
+        elif self._raft.is_leader and not self._store.is_compacting:
+            self._start_once(self._compact)
+
+    def _start_once(self, work: _Work) -> None:
+        if work not in self._running:
+            self._running.add(work)
+            self._tasks.start(self._run(work))
+
+    async def _run(self, work: _Work) -> None:
         try:
-            if free * 100 >= size * FREE_PERCENT_MIN:
-                self._has_compacted = False
-                await self._maintenance.defragment()
-            elif self._raft.is_leader and not self._store.is_compacting:
-                await self._compact()
+            await work()
         except EtcdError as error:
             log_warn(self._log, "cannot reclaim space; trying again soon", error=error.text)
         finally:
-            self._is_busy = False
+            self._running.remove(work)
 
     async def _compact(self) -> None:
         revision = self._store.current_revision - KEPT_REVISIONS

@@ -6,10 +6,12 @@ from contextlib import aclosing, asynccontextmanager, closing
 import pytest
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.server.upkeep.space_guard import CHECK_SECONDS
 from etcdkit.storage import maintenance_rules
+from etcdkit.storage.maintenance_rules import Task
 from tests.small_disk import small_disk
 from tests.unit.event_loop import run, until
-from tests.unit.server.upkeep.aged_member import MIB, age, aged_member, compact
+from tests.unit.server.upkeep.aged_member import MIB, age, aged_member, compact, request_compaction
 
 
 @asynccontextmanager
@@ -35,9 +37,9 @@ def disk(tmp_path):
 
 
 @asynccontextmanager
-async def member_with_room(disk, share):
+async def member_with_room(disk, share, **settings):
     """The free space is a `share` of the store's size. A copy needs 1.33."""
-    async with aged_member(disk.path) as member:
+    async with aged_member(disk.path, **settings) as member:
         age(member, size_bytes=12 * MIB, old_share=0.1)
         disk.leave_free(share * member.backend.size_in_use_bytes())
         yield member
@@ -94,5 +96,44 @@ def test_it_fails_at_once_if_no_replaced_file_holds_the_space(disk, paused_reade
         async with member_with_room(disk, 0.8) as member, paused_reader(member):
             with pytest.raises(EtcdError, match="no space left on device"):
                 await member.upkeep.maintenance.defragment()
+
+    run(scenario())
+
+
+def test_a_compaction_hurries_only_once_the_space_is_free(disk):
+    async def scenario():
+        async with member_with_room(disk, 1.6, compaction_sleep_interval_seconds=3600.0) as member:
+            async with paused_hash(member):
+                await member.upkeep.maintenance.defragment()
+                second = asyncio.ensure_future(member.upkeep.maintenance.defragment())
+                await request_compaction(member)
+                await until(lambda: member.store.counters.compacted_keys)
+                deleted = member.store.counters.compacted_keys
+                await asyncio.sleep(0.5)
+                assert member.store.is_compacting and member.store.counters.compacted_keys == deleted
+            await second
+            assert not member.store.is_compacting
+
+    run(scenario())
+
+
+def test_the_space_guard_compacts_while_its_defragmentation_waits(disk):
+    async def scenario():
+        async with member_with_room(disk, 1.6, quota_backend_bytes=20 * MIB) as member:
+            guard, now = member.upkeep._space, asyncio.get_running_loop().time()
+            async with paused_hash(member):
+                await member.upkeep.maintenance.defragment()
+                await compact(member)
+                guard._percent = 50
+                guard.tick(now)
+                await until(lambda: member.schedule.has(Task.DEFRAGMENTATION))
+                compacted = member.store.compact_revision
+
+                age(member, size_bytes=member.backend.size_bytes() + MIB)
+                guard.tick(now + CHECK_SECONDS)
+
+                await until(lambda: member.store.compact_revision > compacted)
+                assert count_copies(member) == 1
+            await until(lambda: count_copies(member) >= 2)
 
     run(scenario())

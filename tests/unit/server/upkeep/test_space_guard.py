@@ -30,7 +30,7 @@ class Checks:
     async def check(self) -> None:
         self.now += CHECK_SECONDS
         self.server.upkeep.tick(self.now)
-        await until(lambda: not (self.server.upkeep._space._is_busy or self.server.upkeep.compactions.is_running))
+        await until(lambda: not (self.server.upkeep._space._running or self.server.upkeep.compactions.is_running))
         self.server.backend.flush()
 
 
