@@ -34,6 +34,8 @@ def test_a_peer_that_takes_nothing_holds_a_bounded_amount_and_is_given_up(tmp_pa
             for c in one.server.connections
             if c.transport.get_extra_info("peername") == writer.get_extra_info("sockname")
         )
+        # Drops are logged only for an active peer, and each refused dial makes this one inactive.
+        one.network._peers[2].status.activate()
         for index in range(200):
             one.network.send([Message(MSG_APP, 2, 1, 2, 2, index, [Entry(2, index + 1, 0, PIECE)])])
         assert connection.transport.get_write_buffer_size() <= MSGAPP_STREAM.waiting_bytes_max + 2 * len(PIECE)
