@@ -122,6 +122,7 @@ class Session(CommandSession):
             try:
                 client.authenticate(self.dial_seconds)
             except (EtcdError, ValueError) as error:
+                client.close()
                 raise Exit(BAD_CONNECTION, str(error)) from None
         return client
 
@@ -149,6 +150,7 @@ class Session(CommandSession):
             if user:
                 await client.authenticate(self.dial_seconds)
         except EtcdError as error:
+            await client.close()
             raise Exit(BAD_CONNECTION, str(error)) from None
         return client
 

@@ -2,13 +2,16 @@ from __future__ import annotations
 
 import asyncio
 import io
+import os
 import sys
 
 import pytest
 
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
+from etcdkit.testing import EtcdServer
 
 
 def test_an_empty_password_is_asked_for_once(
@@ -23,3 +26,18 @@ def test_an_empty_password_is_asked_for_once(
     asyncio.run(connect())
 
     assert capsys.readouterr().out.count("Password: ") == 1
+
+
+def test_a_failed_login_leaves_no_connection_open():
+    """A continuous backup retries its login for as long as it runs."""
+    with EtcdServer(root_password="secret") as server:
+        arguments = [f"--endpoints={server.endpoint}", "--user=root:wrong", "--dial-timeout=4m"]
+        session = Session(FlagSet(flags_of([ROOT])).parse(arguments), {})
+        files, failures = len(os.listdir("/dev/fd")), []
+
+        for _ in range(10):
+            with pytest.raises(Exit, match="authentication failed") as failure:
+                session.new_client(session.endpoints)
+            failures.append(failure)  # so that no garbage collection closes the client
+
+        assert len(os.listdir("/dev/fd")) <= files
