@@ -74,7 +74,7 @@ class Controller(Worker):
     def __init__(self, endpoints: Sequence[str], stop: threading.Event, number: int) -> None:
         super().__init__(endpoints, stop)
         self._random = random.Random(number)
-        self._name = b"c%d" % number
+        self._label = b"c%d" % number
         self._attempts = 0
         self.acknowledged: dict[bytes, list[bytes]] = {name: [] for name in OBJECTS}
         self.attempted: set[bytes] = set()
@@ -82,7 +82,7 @@ class Controller(Worker):
     def step(self) -> None:
         name = self._random.choice(OBJECTS)
         self._attempts += 1
-        mark = b"%b.%d " % (self._name, self._attempts)
+        mark = b"%b.%d " % (self._label, self._attempts)
         self.attempted.add(mark)
         self.storage.update(name, lambda value: value + mark)
         self.acknowledged[name].append(mark)

@@ -10,12 +10,12 @@ from tests.clients.running import PROGRAMS, run_program, run_program_on_both
 from tests.compat.both import run_on_both
 from tests.reference import RunningEtcd, clean_environment, reference_binary
 
-AETCD = "aetcd", "aetcd==1.0.0", "grpcio==1.80.0"
+AETCD = "aetcd", "aetcd==1.0.0", "grpcio==1.86.1"
 
 
 def test_etcd3(tmp_path: Path) -> None:
     # The newest of each that it still works with.
-    environment = python_environment("etcd3", "etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.80.0")
+    environment = python_environment("etcd3", "etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.86.1")
     seen = run_program_on_both(tmp_path, [str(environment / "bin/python")], "use_etcd3.py")
     assert seen.ours == seen.theirs
 
