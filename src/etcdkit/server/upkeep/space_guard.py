@@ -73,10 +73,10 @@ class SpaceGuard:
             return
         self._next_check_at = now + CHECK_SECONDS
         limit = self._quota.limit_bytes
-        if limit is None or self._backend.size_bytes() * 100 < limit * self._percent:
+        size = self._backend.size_bytes()
+        if limit is None or size * 100 < limit * self._percent:
             self._has_compacted = self._has_warned = False
             return
-        size = self._backend.size_bytes()
         free = size - self._backend.size_in_use_bytes()
         if free * 100 >= size * FREE_PERCENT_MIN:
             self._has_compacted = False
