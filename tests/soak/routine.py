@@ -81,7 +81,8 @@ class Routine:
         """Only what every watch has read."""
         revision = min(*self.ledger.watched, self.load.go_watched)
         async with self.board.client(*numbers) as client:
-            await retry(client.kv.compact, revision, physical=True, done_if=Compacted)
+            # A physical compaction waits for a running defragmentation, so it needs the same deadline.
+            await retry(client.kv.compact, revision, physical=True, timeout=PATIENCE_SECONDS, done_if=Compacted)
 
     async def defragment(self, number=None):
         number = self.chance.randrange(self.board.size) if number is None else number
