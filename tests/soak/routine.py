@@ -6,7 +6,7 @@ import itertools
 import math
 import shutil
 import time
-from contextlib import suppress
+from contextlib import asynccontextmanager, suppress
 
 from etcdkit.base.errors import Compacted, EtcdError, MemberNotFound, MemberNotLearner, PeerURLExist
 from tests.ours import ours_binary
@@ -30,8 +30,8 @@ MEMBER_DOWN = Bound(outage_seconds=10, elections=3)
 SLOW = Bound(outage_seconds=10, elections=0)
 # Requests time out, but the leader must stay: these disks are too slow for an election.
 VERY_SLOW = Bound(outage_seconds=OUTAGE_SECONDS_MAX, elections=0)
-# Upstream answers nothing while it defragments. If it leads, no member can renew a lease until it has finished.
-# The duration of the defragmentation is added to this bound.
+# Upstream answers nothing while it defragments, and can stall while it hashes a growing store. If it leads, no member
+# can renew a lease until it has finished. The duration of the call is added to this bound.
 UPSTREAM_BLOCKS = Bound(outage_seconds=NO_FAULT.outage_seconds, elections=0)
 
 
@@ -86,15 +86,21 @@ class Routine:
 
     async def defragment(self, number=None):
         number = self.chance.randrange(self.board.size) if number is None else number
-        is_upstream = self.board.members[number].binary == self._upstream
-        if is_upstream:
-            await self.begin("fault: upstream defragments", UPSTREAM_BLOCKS)
         async with self.board.client(number) as client:
             await retry(client.kv.get, b"logged in")
-            began_at = time.monotonic()
-            await client.maintenance.defragment(timeout=PATIENCE_SECONDS)
-            if is_upstream:
-                self.load.availability.extend_bound(math.ceil(time.monotonic() - began_at))
+            async with self._allowing_upstream_to_block(number, "defragments"):
+                await client.maintenance.defragment(timeout=PATIENCE_SECONDS)
+
+    @asynccontextmanager
+    async def _allowing_upstream_to_block(self, number, activity):
+        if self.board.members[number].binary != self._upstream or self.load.is_stopping:
+            yield
+            return
+        await self.begin(f"fault: upstream {activity}", UPSTREAM_BLOCKS)
+        began_at = time.monotonic()
+        yield
+        self.load.availability.extend_bound(math.ceil(time.monotonic() - began_at))
+        await self.begin("between steps")
 
     async def overlap_maintenance(self):
         """Scripts that do not know of each other work on one member."""
@@ -113,7 +119,7 @@ class Routine:
         """Return whether it was possible: a member may still be compacting."""
         revision, found = min(self.ledger.watched), set()
         for number in range(self.board.size):
-            async with self.board.client(number) as client:
+            async with self.board.client(number) as client, self._allowing_upstream_to_block(number, "hashes"):
                 answer = await retry(client.maintenance.hash_kv, revision, timeout=PATIENCE_SECONDS, done_if=Compacted)
             if answer is None:
                 return False
