@@ -15,9 +15,9 @@ from tests.clients.environments import python_environment
 
 PROGRAM: Final = Path(__file__).parent / "clients" / "python_calls.py"
 REQUIREMENTS: Final = {
-    "aetcd": ("aetcd==1.0.0", "grpcio==1.80.0"),
+    "aetcd": ("aetcd==1.0.0", "grpcio==1.86.1"),
     "etcd3gw": ("etcd3gw==2.7.0",),
-    "etcd3": ("etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.80.0"),
+    "etcd3": ("etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.86.1"),
 }
 SECONDS_MAX: Final = 120.0
 
