@@ -158,8 +158,8 @@ class PureStream:
         elif flag and self._encoding == b"identity":
             self._refuse(NO_ENCODING, 0)
         elif len(self._received) >= end:
-            with memoryview(self._received) as view:
-                message = bytes(view[PREFIX.size : end])
+            # No `with`: an interrupt can skip its exit, and a view that survives forbids resizing the buffer.
+            message = bytes(memoryview(self._received)[PREFIX.size : end])
             del self._received[:end]
             return self.session.endpoint.hooks.inflate(self, message) if flag else message
         return None
