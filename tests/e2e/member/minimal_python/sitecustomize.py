@@ -1,5 +1,6 @@
 """With this folder in PYTHONPATH, Python runs on Linux, but lacks the names that depend on how it was built."""
 
+import os
 import re
 from importlib import import_module
 
@@ -16,3 +17,6 @@ for module, pattern in OPTIONAL.items():
     for name in list(names):
         if re.fullmatch(pattern, name):
             del names[name]
+# From Python 3.13 on, this calls sched_getaffinity. A build without that has the alias.
+if hasattr(os, "process_cpu_count"):
+    os.process_cpu_count = os.cpu_count
