@@ -75,7 +75,7 @@ def create_release(folder: Path, commit: str) -> None:
             return
         with tempfile.TemporaryDirectory() as source:
             subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-            create(folder, sys.executable, [f"{source}[server]"])
+            create(folder, os.environ.get("ETCDKIT_RELEASE_PYTHON", sys.executable), [f"{source}[server]"])
         installed.touch()
     print(folder / "bin")
 

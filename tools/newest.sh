@@ -9,9 +9,9 @@
 set -eu -o pipefail
 cd "$(dirname "$0")/.."
 
+python=$PWD/.venv/bin/python
+[ -x "$python" ] || python=${PYTHON:-python3}
 if ! command -v micromamba >/dev/null; then
-  python=.venv/bin/python
-  [ -x $python ] || python=${PYTHON:-python3}
   echo "micromamba is missing: $* runs on $("$python" -V), not on a Python from conda-forge" >&2
   exec "$@"
 fi
@@ -39,4 +39,5 @@ done
 
 echo "$* runs on $("$prefix/bin/python" -V), in $copy"
 cd "$copy"
-PYTHON=$prefix/bin/python exec "$@"
+# Earlier releases stay on the usual Python: on conda-forge's, 0.6.0 drops every HTTP/1.1 connection.
+ETCDKIT_RELEASE_PYTHON=$python PYTHON=$prefix/bin/python exec "$@"
