@@ -73,6 +73,7 @@ class Soak:
         self._steps = self.routine.shuffled()
         self._steps_left = set(self.routine.steps)
         self._samples = []
+        self._probe = usage.MemoryProbe(board.members[ELDER])
         self._began_at = time.monotonic()
 
     async def run(self, archiver, go_program):
@@ -119,6 +120,7 @@ class Soak:
         while True:
             self.board.check_alive()
             self.ledger.check()
+            self._probe.sample()
             await asyncio.sleep(0.5)
 
     async def _do(self, step):
@@ -165,6 +167,7 @@ class Soak:
             )
         self._samples.append(usage.measure(elder))
         self._say(f"{elder.name} uses {self._samples[-1]}")
+        self._say(f"its memory during this wave: {self._probe.end_wave()}")
 
     async def _wait_watched(self):
         async with self.board.client() as client:
