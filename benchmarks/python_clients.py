@@ -11,14 +11,9 @@ from typing import Final
 from benchmarks.member import Contender, running_member
 from benchmarks.process import BenchError, clean_environment
 from benchmarks.scenario import Row, Sample, Workbench
-from tests.clients.environments import python_environment
+from tests.clients.environments import python_with_client
 
 PROGRAM: Final = Path(__file__).parent / "clients" / "python_calls.py"
-REQUIREMENTS: Final = {
-    "aetcd": ("aetcd==1.0.0", "grpcio==1.86.1"),
-    "etcd3gw": ("etcd3gw==2.7.0",),
-    "etcd3": ("etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.86.1"),
-}
 SECONDS_MAX: Final = 120.0
 
 
@@ -42,7 +37,7 @@ class PythonCalls:
         library, interpreter = self.ours, sys.executable
         if contender is Contender.ETCD:
             library = self.other
-            interpreter = str(python_environment(library, *REQUIREMENTS[library]) / "bin" / "python")
+            interpreter = python_with_client(library)
         with bench.fresh_folder() as folder, running_member(Contender.OURS, folder) as member:
             command = [interpreter, str(PROGRAM), library, self.method, member.address, str(calls)]
             done = subprocess.run(

@@ -25,6 +25,17 @@ from tests.reference import REPOSITORY
 FOLDER: Final = REPOSITORY / ".clients"
 # For tests of an installation, which need neither byte code nor fast machine code. PIP_NO_COMPILE=1 would compile.
 QUICK_INSTALL: Final = {"PIP_COMPILE": "0", "CFLAGS": "-O0"}
+CLIENT_REQUIREMENTS: Final = {
+    "aetcd": ("aetcd==1.0.0", "grpcio==1.86.1"),
+    "etcd3gw": ("etcd3gw==2.7.0",),
+    # The newest of each that it still works with.
+    "etcd3": ("etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.86.1"),
+}
+
+
+def python_with_client(name: str) -> str:
+    """Return an interpreter that has this client library."""
+    return str(python_environment(name, *CLIENT_REQUIREMENTS[name]) / "bin/python")
 
 
 def python_environment(name: str, *requirements: str) -> Path:

@@ -5,35 +5,32 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from tests.clients.environments import python_environment
+from tests.clients.environments import python_with_client
 from tests.clients.running import PROGRAMS, run_program, run_program_on_both
 from tests.compat.both import run_on_both
 from tests.reference import RunningEtcd, clean_environment, reference_binary
 
-AETCD = "aetcd", "aetcd==1.0.0", "grpcio==1.86.1"
-
 
 def test_etcd3(tmp_path: Path) -> None:
-    # The newest of each that it still works with.
-    environment = python_environment("etcd3", "etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.86.1")
-    seen = run_program_on_both(tmp_path, [str(environment / "bin/python")], "use_etcd3.py")
+    python = python_with_client("etcd3")
+    seen = run_program_on_both(tmp_path, [python], "use_etcd3.py")
     assert seen.ours == seen.theirs
 
 
 def test_aetcd(tmp_path: Path) -> None:
-    environment = python_environment(*AETCD)
-    seen = run_program_on_both(tmp_path, [str(environment / "bin/python")], "use_aetcd.py")
+    python = python_with_client("aetcd")
+    seen = run_program_on_both(tmp_path, [python], "use_aetcd.py")
     assert seen.ours == seen.theirs
 
 
 def test_etcd3gw(tmp_path: Path) -> None:
-    environment = python_environment("etcd3gw", "etcd3gw==2.7.0")
-    seen = run_program_on_both(tmp_path, [str(environment / "bin/python")], "use_etcd3gw.py")
+    python = python_with_client("etcd3gw")
+    seen = run_program_on_both(tmp_path, [python], "use_etcd3gw.py")
     assert seen.ours == seen.theirs
 
 
 def test_aetcd_as_a_user(tmp_path: Path) -> None:
-    environment = python_environment(*AETCD)
+    python = python_with_client("aetcd")
 
     def script(server: RunningEtcd) -> list[str]:
         for command in (
@@ -48,7 +45,7 @@ def test_aetcd_as_a_user(tmp_path: Path) -> None:
         ):
             ctl = [str(reference_binary("etcdctl")), f"--endpoints={server.endpoint}", *command.split()]
             subprocess.run(ctl, check=True, capture_output=True, env=clean_environment())
-        program = [str(environment / "bin/python"), str(PROGRAMS / "use_aetcd.py")]
+        program = [python, str(PROGRAMS / "use_aetcd.py")]
         return run_program([*program, *server.endpoint.split(":"), "users"])
 
     seen = run_on_both(tmp_path, script)
