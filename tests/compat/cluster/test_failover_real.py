@@ -5,7 +5,7 @@ import re
 import socket
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 
 import pytest
 
@@ -15,7 +15,7 @@ from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.raft.constants import MSG_PROP
 from etcdkit.state.request.proposal import PUT, InternalEncoder
 from tests.clients.machine import go_etcd
-from tests.e2e.slow_disk import changing_disk, set_sync_ms
+from tests.e2e.slow_disk import changing_disk, hanging_disk, set_sync_ms
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import reference_binary
@@ -169,3 +169,39 @@ def test_a_slow_sync_is_logged(tmp_path):
             r'"msg":"slow fdatasync","took":"([^"]+)","expected-duration":"1s"', member.log_path.read_text()
         )
         assert durations and all(float(took.removesuffix("s")) > 1 for took in durations)
+
+
+def test_snapshots_on_a_slow_disk_cause_no_transfer_but_a_frozen_disk_does(tmp_path):
+    """The log waits for the three syncs of each snapshot, which is long enough for the followers to pass the probe."""
+    with start_reference_cluster(
+        tmp_path,
+        3,
+        binaries=[ours_binary("etcd")] * 3,
+        own_flags=[["--snapshot-count=1"], [], []],
+        environment=changing_disk(tmp_path) | hanging_disk(tmp_path),
+    ) as cluster:
+        leader, follower, _ = cluster.members
+        make_leader(cluster, leader)
+        with cluster.client(follower) as client:
+
+            def write_and_count(text):
+                with suppress(EtcdError):
+                    client.kv.put(b"k", b"")
+                return leader.count(text)
+
+            for sync_ms in (100, 450):  # the first step moves the syncs off the event loop
+                for member in cluster.members:
+                    set_sync_ms(tmp_path, member.running.pid, 2 * sync_ms if member is leader else sync_ms)
+                saved = write_and_count("saved snapshot")
+            wait_until(lambda: write_and_count("saved snapshot") >= saved + 3, "three snapshots")
+            assert not leader.count("handing over the leadership")
+
+            for member in cluster.members:
+                set_sync_ms(tmp_path, member.running.pid, 100)
+            make_leader(cluster, leader)
+            hang = tmp_path / f"hang-{leader.running.pid}"
+            hang.touch()
+            try:
+                wait_until(lambda: write_and_count("handing over the leadership"), "the transfer")
+            finally:
+                hang.unlink()

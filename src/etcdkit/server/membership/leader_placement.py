@@ -14,8 +14,8 @@ one. So the lead cannot go round in circles while the ranks stay. Against ranks 
     its disk may be slow only under a leader's load.
   * The pause between transfers doubles, too: while one is under way, the leader drops proposals.
 
-A disk is frozen if the others commit entries, and the leader has written none for an election timeout. That leader
-still sends heartbeats, but cannot renew leases. Any rank is better, so it asks for none.
+A disk is frozen if the others commit entries, and the leader has finished no write or sync for an election timeout.
+That leader still sends heartbeats, but cannot renew leases. Any rank is better, so it asks for none.
 
 In each case, the successor must pass `quorum_probe`. Failed probes and transfers are retried with backoff.
 """
@@ -140,7 +140,8 @@ class LeaderPlacement:
             wait_quorum=wait_quorum,
         )
         self._disk = DiskPace(raft_loop.writes, settings.slow_disk_handover_seconds or inf)
-        self._written_index = 0
+        self._disk_jobs = environment.disk
+        self._progress = (0, 0)
         self._frozen_ticks = 0
         self._held_until = -inf
         self._hold_seconds = HOLD_SECONDS_FIRST
@@ -174,9 +175,11 @@ class LeaderPlacement:
     def tick(self) -> None:
         """Look for a frozen disk."""
         raft = self._raft
-        is_behind = raft.is_leader and self._written_index == raft.last_index < raft.committed_index
-        self._frozen_ticks = self._frozen_ticks + 1 if is_behind else 0
-        self._written_index = raft.last_index
+        # Entries alone would mislead: they wait for the several syncs of a snapshot or a new WAL segment.
+        progress = (raft.last_index, self._disk_jobs.sync_count)
+        is_behind = raft.is_leader and raft.last_index < raft.committed_index
+        self._frozen_ticks = self._frozen_ticks + 1 if is_behind and progress == self._progress else 0
+        self._progress = progress
         if self._frozen_ticks >= raft.election_ticks and self._settings.fast_failover:
             self._consider(FROZEN, "frozen disk", self._frozen_seconds())
 
