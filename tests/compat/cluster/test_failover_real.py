@@ -15,7 +15,7 @@ from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.raft.constants import MSG_PROP
 from etcdkit.state.request.proposal import PUT, InternalEncoder
 from tests.clients.machine import go_etcd
-from tests.e2e.slow_disk import changing_disk, hanging_disk, set_sync_ms
+from tests.e2e.slow_disk import changing_disk, set_sync_ms
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import reference_binary
@@ -171,37 +171,28 @@ def test_a_slow_sync_is_logged(tmp_path):
         assert durations and all(float(took.removesuffix("s")) > 1 for took in durations)
 
 
-def test_snapshots_on_a_slow_disk_cause_no_transfer_but_a_frozen_disk_does(tmp_path):
-    """The log waits for the three syncs of each snapshot, which is long enough for the followers to pass the probe."""
-    with start_reference_cluster(
-        tmp_path,
-        3,
-        binaries=[ours_binary("etcd")] * 3,
-        own_flags=[["--snapshot-count=1"], [], []],
-        environment=changing_disk(tmp_path) | hanging_disk(tmp_path),
-    ) as cluster:
+def test_slow_snapshots_cause_a_transfer_only_to_fast_disks(tmp_path):
+    """The log waits for the three syncs of each snapshot, which is long enough for slow followers to pass the probe."""
+    binaries, own_flags, disk = [ours_binary("etcd")] * 3, [["--snapshot-count=1"], [], []], changing_disk(tmp_path)
+    with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags, environment=disk) as cluster:
         leader, follower, _ = cluster.members
         make_leader(cluster, leader)
-        with cluster.client(follower) as client:
 
-            def write_and_count(text):
-                with suppress(EtcdError):
-                    client.kv.put(b"k", b"")
-                return leader.count(text)
-
-            for sync_ms in (100, 450):  # the first step moves the syncs off the event loop
-                for member in cluster.members:
-                    set_sync_ms(tmp_path, member.running.pid, 2 * sync_ms if member is leader else sync_ms)
-                saved = write_and_count("saved snapshot")
-            wait_until(lambda: write_and_count("saved snapshot") >= saved + 3, "three snapshots")
-            assert not leader.count("handing over the leadership")
-
+        def set_syncs(leader_ms, followers_ms):
             for member in cluster.members:
-                set_sync_ms(tmp_path, member.running.pid, 100)
-            make_leader(cluster, leader)
-            hang = tmp_path / f"hang-{leader.running.pid}"
-            hang.touch()
-            try:
-                wait_until(lambda: write_and_count("handing over the leadership"), "the transfer")
-            finally:
-                hang.unlink()
+                set_sync_ms(tmp_path, member.running.pid, leader_ms if member is leader else followers_ms)
+
+        def write_and_count(text):
+            with cluster.client(follower) as client, suppress(EtcdError):
+                client.kv.put(b"k", b"")
+            return leader.count(text)
+
+        set_syncs(200, 450)  # this moves the syncs off the event loop, where a slower one would cause an election
+        saved = write_and_count("saved snapshot")
+        set_syncs(900, 450)
+        wait_until(lambda: write_and_count("saved snapshot") >= saved + 3, "three snapshots")
+        assert not leader.count("handing over the leadership")
+
+        set_syncs(900, 0)
+        wait_until(lambda: write_and_count("handing over the leadership"), "the transfer")
+        set_syncs(0, 0)
