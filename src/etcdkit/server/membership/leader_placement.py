@@ -138,7 +138,7 @@ class LeaderPlacement:
             raft_loop,
             clock=self._clock,
             election_timeout_seconds=settings.election_timeout_seconds,
-            frozen_seconds=self._seconds_without_sync,
+            seconds_without_sync=self._seconds_without_sync,
             wait_quorum=wait_quorum,
         )
         self._disk = DiskPace(raft_loop.writes, settings.slow_disk_handover_seconds or inf)
