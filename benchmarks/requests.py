@@ -167,7 +167,7 @@ def grpc_load(bench: Workbench, server: Server, shape: Shape, path: bytes, messa
             server.address,
             path,
             body,
-            connections=connections,
+            connections=bench.count(connections),
             streams=shape.streams,
             requests=requests,
             access=server.access,
