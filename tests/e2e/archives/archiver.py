@@ -13,6 +13,8 @@ from etcdkit.cli.etcdctl import main
 from etcdkit.cli.etcdctl.command import snapshot
 from tests.patience import PATIENCE_SECONDS
 
+# A read that is in flight when its member dies is retried this long, and `wait` must outlast that.
+COMMAND_SECONDS = PATIENCE_SECONDS / 4
 FORKS = multiprocessing.get_context("forkserver")
 FORKS.set_forkserver_preload([__name__, save.__name__, snapshot.__name__])
 
@@ -47,7 +49,7 @@ class Archiver:
     """One run. It prints into a pipe, which a full disk does not touch."""
 
     def __init__(self, endpoint, folder, flags, file_bytes_max=None):
-        words = [f"--endpoints={endpoint}", f"--command-timeout={PATIENCE_SECONDS}s", "snapshot", "save", *flags]
+        words = [f"--endpoints={endpoint}", f"--command-timeout={COMMAND_SECONDS}s", "snapshot", "save", *flags]
         reading, writing = FORKS.Pipe(duplex=False)
         self.process = FORKS.Process(target=_run, args=([*words, str(folder)], writing, file_bytes_max), daemon=True)
         self.process.start()
