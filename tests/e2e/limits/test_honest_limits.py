@@ -18,6 +18,7 @@ from h2.connection import H2Connection
 from h2.events import ResponseReceived
 
 from etcdkit.pb import rpc_pb2 as pb
+from etcdkit.transport.tls.connection import HANDSHAKE_SECONDS
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import start_reference_cluster
@@ -203,8 +204,8 @@ def test_a_large_http1_request_in_small_chunks_is_served(https):
     assert https.getresponse().status == 200
 
 
-def test_no_handshake_of_many_slow_clients_is_dropped(cluster):
-    """On a busy machine, all clients begin their handshake long before one of them goes on."""
+def serves_slow_clients(cluster):
+    """Return whether all of 300 clients get a response. Only a run that exceeds the handshake timeout may lose one."""
     context, address = cluster.tls.context(), ("127.0.0.1", cluster.members[0].running.port)
     with ExitStack() as stack:
         clients = []
@@ -216,15 +217,28 @@ def test_no_handshake_of_many_slow_clients_is_dropped(cluster):
                 client.setblocking(False)
                 with pytest.raises(ssl.SSLWantReadError):
                     client.do_handshake()
+            deadline = time.monotonic() + HANDSHAKE_SECONDS
         with selectors.DefaultSelector() as selector:
             for client in clients:
                 selector.register(client, selectors.EVENT_READ)
             wait_until(lambda: len(selector.select(0)) == len(clients), "a response to each hello")
 
-        for client in clients:
-            client.settimeout(PATIENCE_SECONDS)
-            client.sendall(b"GET /version HTTP/1.0\r\n\r\n")
-        assert {client.recv(12) for client in clients} == {b"HTTP/1.1 200"}
+        try:
+            for client in clients:
+                client.settimeout(PATIENCE_SECONDS)
+                client.sendall(b"GET /version HTTP/1.0\r\n\r\n")
+            statuses = {client.recv(12) for client in clients}
+        except OSError as error:
+            statuses = {error}
+        if statuses == {b"HTTP/1.1 200"}:
+            return True
+        assert time.monotonic() >= deadline, f"a client was dropped before the handshake timeout: {statuses}"
+        return False
+
+
+def test_no_handshake_of_many_slow_clients_is_dropped(cluster):
+    """On a busy machine, all clients begin their handshake long before one of them goes on."""
+    wait_until(lambda: serves_slow_clients(cluster), "a run in which no handshake times out")
 
 
 def test_a_connection_of_a_pool_may_be_silent_for_longer_than_a_request_may_take(https):
