@@ -19,7 +19,6 @@ import signal
 import socket
 import struct
 import sys
-import threading
 from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
 from typing import IO, Final
@@ -49,35 +48,12 @@ _COPY_BYTES_MAX: Final = 256 * 1024
 # Linux cuts a longer hint down to the disk's read-ahead, which has this default.
 _PREFETCH_BYTES_MAX: Final = 128 * 1024
 
-_this_thread: Final = threading.local()
-
 
 # -- files
 
 
-class SyncCounter:
-    """The syncs that one thread has finished. Other threads may read the count."""
-
-    def __init__(self) -> None:
-        self.count = 0
-
-    def attach_to_this_thread(self) -> None:
-        _this_thread.syncs = self
-
-
-def _count_sync() -> None:
-    if counter := getattr(_this_thread, "syncs", None):
-        counter.count += 1
-
-
 def fsync(fd: int) -> None:
-    """Make a file durable."""
-    _full_fsync(fd)
-    _count_sync()
-
-
-def _full_fsync(fd: int) -> None:
-    """On macOS, `os.fsync` leaves the data in the drive's cache."""
+    """Make a file durable. On macOS, `os.fsync` leaves the data in the drive's cache."""
     if IS_MACOS:
         try:
             fcntl.fcntl(fd, fcntl.F_FULLFSYNC)  # type: ignore[attr-defined]
@@ -93,7 +69,6 @@ def fdatasync(fd: int) -> None:
     """Make the data of a file durable, but perhaps not its times."""
     if IS_LINUX and hasattr(os, "fdatasync"):
         os.fdatasync(fd)
-        _count_sync()
     else:
         fsync(fd)
 

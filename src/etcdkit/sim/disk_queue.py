@@ -30,7 +30,6 @@ class DiskQueue:
         self._hangs_until = 0.0  # by the clock of the loop
         self._began = 0.0  # the first job
         self.is_working = False  # True while a job runs, False while the loop's code does
-        self.sync_count = 0  # each job takes the time of one sync
 
     @property
     def is_idle(self) -> bool:
@@ -84,7 +83,6 @@ class DiskQueue:
         except Exception as caught:  # the raft loop handles it, as with the real thread
             error = caught
         self._jobs.pop(0)
-        self.sync_count += 1
         if self._jobs:
             self._begin()
         done(error)

@@ -171,28 +171,23 @@ def test_a_slow_sync_is_logged(tmp_path):
         assert durations and all(float(took.removesuffix("s")) > 1 for took in durations)
 
 
-def test_slow_snapshots_cause_a_transfer_only_to_fast_disks(tmp_path):
-    """The log waits for the three syncs of each snapshot, which is long enough for slow followers to pass the probe."""
+def test_a_leader_with_slow_snapshots_hands_over_to_fast_disks(tmp_path):
+    """No single sync takes an election timeout, but the log waits for three in a row, and so do keep-alives."""
     binaries, own_flags, disk = [ours_binary("etcd")] * 3, [["--snapshot-count=1"], [], []], changing_disk(tmp_path)
     with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags, environment=disk) as cluster:
         leader, follower, _ = cluster.members
         make_leader(cluster, leader)
-
-        def set_syncs(leader_ms, followers_ms):
-            for member in cluster.members:
-                set_sync_ms(tmp_path, member.running.pid, leader_ms if member is leader else followers_ms)
 
         def write_and_count(text):
             with cluster.client(follower) as client, suppress(EtcdError):
                 client.kv.put(b"k", b"")
             return leader.count(text)
 
-        set_syncs(200, 450)  # this moves the syncs off the event loop, where a slower one would cause an election
-        saved = write_and_count("saved snapshot")
-        set_syncs(900, 450)
-        wait_until(lambda: write_and_count("saved snapshot") >= saved + 3, "three snapshots")
-        assert not leader.count("handing over the leadership")
+        # This moves the syncs off the event loop, where a slower one would cause an election.
+        set_sync_ms(tmp_path, leader.running.pid, 200)
+        saved = leader.count("saved snapshot")
+        wait_until(lambda: write_and_count("saved snapshot") > saved, "a snapshot")
 
-        set_syncs(900, 0)
+        set_sync_ms(tmp_path, leader.running.pid, 900)
         wait_until(lambda: write_and_count("handing over the leadership"), "the transfer")
-        set_syncs(0, 0)
+        set_sync_ms(tmp_path, leader.running.pid, 0)

@@ -15,7 +15,6 @@ import threading
 from collections.abc import Callable
 from typing import Final, Protocol
 
-from etcdkit.base.system import SyncCounter
 from etcdkit.transport.gil import yield_to_threads
 
 # A sync on a fast disk ends before the first yield. Longer jobs cost the loop about 3% of its time.
@@ -30,9 +29,6 @@ class DiskJobs(Protocol):
 
     @property
     def is_idle(self) -> bool: ...
-
-    @property
-    def sync_count(self) -> int: ...
 
     def submit(self, job: Job, done: Done) -> None: ...
 
@@ -49,18 +45,12 @@ class DiskThread:
         self._jobs: queue.SimpleQueue[tuple[Job, Done] | None] = queue.SimpleQueue()
         self._outstanding = 0  # Invariant: >= 0; used only on the event loop.
         self._yield_timer: asyncio.TimerHandle | None = None  # Invariant: None while idle.
-        self._syncs = SyncCounter()
         self._runner = threading.Thread(target=self._run, name="etcd-disk", daemon=True)
         self._runner.start()
 
     @property
     def is_idle(self) -> bool:
         return self._outstanding == 0
-
-    @property
-    def sync_count(self) -> int:
-        """The finished syncs, including those of the running job."""
-        return self._syncs.count
 
     def submit(self, job: Job, done: Done) -> None:
         """Run `job` on the thread, then `done(error or None)` on the loop."""
@@ -90,7 +80,6 @@ class DiskThread:
         self._runner.join()
 
     def _run(self) -> None:
-        self._syncs.attach_to_this_thread()
         while (item := self._jobs.get()) is not None:
             job, done = item
             error: BaseException | None = None

@@ -15,9 +15,7 @@ one. So the lead cannot go round in circles while the ranks stay. Against ranks 
   * The pause between transfers doubles, too: while one is under way, the leader drops proposals.
 
 A disk is frozen if the others commit entries, and the leader has written none for an election timeout. That leader
-still sends heartbeats, but cannot renew leases. Any rank is better, so it asks for none. Entries also wait for the
-several syncs of a snapshot or a WAL cut. That wait ends by itself, so only time without a sync justifies a slow
-election.
+still sends heartbeats, but cannot renew leases. Any rank is better, so it asks for none.
 
 In each case, the successor must pass `quorum_probe`. Failed probes and transfers are retried with backoff.
 """
@@ -138,15 +136,12 @@ class LeaderPlacement:
             raft_loop,
             clock=self._clock,
             election_timeout_seconds=settings.election_timeout_seconds,
-            seconds_without_sync=self._seconds_without_sync,
+            frozen_seconds=self._frozen_seconds,
             wait_quorum=wait_quorum,
         )
         self._disk = DiskPace(raft_loop.writes, settings.slow_disk_handover_seconds or inf)
-        self._disk_jobs = environment.disk
         self._written_index = 0
-        self._sync_count = 0
         self._frozen_ticks = 0
-        self._ticks_without_sync = 0  # Invariant: <= _frozen_ticks
         self._held_until = -inf
         self._hold_seconds = HOLD_SECONDS_FIRST
         self._transfer_pause = DoublingPause(first_seconds=PAUSE_SECONDS_FIRST, max_seconds=PAUSE_SECONDS_MAX)
@@ -178,17 +173,15 @@ class LeaderPlacement:
 
     def tick(self) -> None:
         """Look for a frozen disk."""
-        raft, sync_count = self._raft, self._disk_jobs.sync_count
+        raft = self._raft
         is_behind = raft.is_leader and self._written_index == raft.last_index < raft.committed_index
-        has_synced = sync_count > self._sync_count
         self._frozen_ticks = self._frozen_ticks + 1 if is_behind else 0
-        self._ticks_without_sync = self._ticks_without_sync + 1 if is_behind and not has_synced else 0
-        self._written_index, self._sync_count = raft.last_index, sync_count
+        self._written_index = raft.last_index
         if self._frozen_ticks >= raft.election_ticks and self._settings.fast_failover:
-            self._consider(FROZEN, "frozen disk", self._frozen_ticks * self._settings.tick_seconds)
+            self._consider(FROZEN, "frozen disk", self._frozen_seconds())
 
-    def _seconds_without_sync(self) -> float:
-        return self._ticks_without_sync * self._settings.tick_seconds
+    def _frozen_seconds(self) -> float:
+        return self._frozen_ticks * self._settings.tick_seconds
 
     def _consider(self, rank: int, reason: str, write_seconds: float | None) -> None:
         """`write_seconds` is the latency of this member's disk, if that is the reason."""

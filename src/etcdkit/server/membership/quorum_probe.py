@@ -2,7 +2,7 @@
 
 A leader keeps its role on disks of any speed, but an election needs two syncs in a row: the candidate's, and then its
 voters'. So a leader that still works hands over only if both fit into the election timeout. A leader with a frozen disk
-also accepts a slow election, once it has finished no sync for much longer than the voters' writes take.
+also accepts a slow election, once the freeze has lasted much longer than the voters' writes.
 
 The leader appends empty entries, and times their acknowledgements. That includes the network, and works with upstream
 followers, in an idle cluster, and while the leader's own disk is frozen.
@@ -41,7 +41,7 @@ class QuorumProbe:
         *,
         clock: Callable[[], float],
         election_timeout_seconds: float,
-        seconds_without_sync: Callable[[], float],
+        frozen_seconds: Callable[[], float],
         wait_quorum: Callable[[], Awaitable[object]],
     ) -> None:
         self._raft = raft
@@ -50,7 +50,7 @@ class QuorumProbe:
         self._write_seconds_max = ELECTION_SHARE_MAX * election_timeout_seconds
         self._slow_write_seconds_max = SLOWDOWN_MAX * election_timeout_seconds
         self._round_trip_seconds_max = ROUND_TRIP_SHARE_MAX * election_timeout_seconds
-        self._seconds_without_sync = seconds_without_sync
+        self._frozen_seconds = frozen_seconds
         self._wait_quorum = wait_quorum
         self.write_seconds = 0.0  # of the slowest round in the last probe
 
@@ -95,7 +95,7 @@ class QuorumProbe:
         while True:
             await asyncio.sleep(min(POLL_SECONDS, limit_seconds / 4))
             seconds = self._clock() - began
-            frozen_limit_seconds = min(LEADER_SHARE_MAX * self._seconds_without_sync(), self._slow_write_seconds_max)
+            frozen_limit_seconds = min(LEADER_SHARE_MAX * self._frozen_seconds(), self._slow_write_seconds_max)
             if seconds > max(limit_seconds, frozen_limit_seconds) or raft.term != term:
                 return []
             written = {member_id for member_id, progress in raft.status().progress.items() if progress.match >= index}

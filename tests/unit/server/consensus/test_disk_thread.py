@@ -9,7 +9,6 @@ from contextlib import contextmanager
 
 import pytest
 
-from etcdkit.base import files, system
 from etcdkit.server.consensus.disk_thread import YIELD_INTERVAL_SECONDS, DiskThread
 from etcdkit.transport import gil
 from tests.patience import PATIENCE_SECONDS
@@ -186,23 +185,5 @@ def test_a_closed_thread_leaves_no_timer_on_the_loop(yields):
         disk.submit(lambda: None, lambda error: None)
         await asyncio.sleep(10 * YIELD_INTERVAL_SECONDS)
         assert len(yields) <= 1
-
-    run(scenario())
-
-
-def test_syncs_count_during_a_job_and_only_for_its_thread(tmp_path):
-    async def scenario():
-        counts = []
-        with disk_thread() as disk, disk_thread() as other, (tmp_path / "log").open("wb") as log:
-
-            def job():
-                files.write_atomically(tmp_path / "snapshot", b"")
-                counts.append(disk.sync_count)
-                system.fdatasync(log.fileno())
-                counts.append(disk.sync_count)
-
-            system.fsync(log.fileno())
-            await disk.run(job)
-            assert (counts, other.sync_count) == ([2, 3], 0)
 
     run(scenario())
