@@ -171,7 +171,8 @@ def test_a_slow_sync_is_logged(tmp_path):
         assert durations and all(float(took.removesuffix("s")) > 1 for took in durations)
 
 
-def test_a_leader_with_slow_snapshots_hands_over_to_fast_disks(tmp_path):
+@pytest.mark.parametrize("follower_sync_ms", [0, 300])
+def test_a_leader_with_slow_snapshots_hands_over_to_faster_disks(tmp_path, follower_sync_ms):
     """No single sync takes an election timeout, but the log waits for three in a row, and so do keep-alives."""
     binaries, own_flags, disk = [ours_binary("etcd")] * 3, [["--snapshot-count=1"], [], []], changing_disk(tmp_path)
     with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags, environment=disk) as cluster:
@@ -183,6 +184,8 @@ def test_a_leader_with_slow_snapshots_hands_over_to_fast_disks(tmp_path):
                 client.kv.put(b"k", b"")
             return leader.count(text)
 
+        for member in cluster.members[1:]:
+            set_sync_ms(tmp_path, member.running.pid, follower_sync_ms)
         # This moves the syncs off the event loop, where a slower one would cause an election.
         set_sync_ms(tmp_path, leader.running.pid, 200)
         saved = leader.count("saved snapshot")
