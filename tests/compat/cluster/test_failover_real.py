@@ -22,6 +22,7 @@ from tests.reference import reference_binary
 from tests.reference_cluster import start_reference_cluster
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+WRITERS = 8
 
 
 def status(cluster, member):
@@ -184,6 +185,9 @@ def test_a_leader_with_slow_snapshots_hands_over_to_faster_disks(tmp_path, follo
                 client.kv.put(b"k", b"")
             return leader.count(text)
 
+        def write_until_transfer():
+            wait_until(lambda: write_and_count("handing over the leadership"), "the transfer")
+
         for member in cluster.members[1:]:
             set_sync_ms(tmp_path, member.running.pid, follower_sync_ms)
         # This moves the syncs off the event loop, where a slower one would cause an election.
@@ -192,5 +196,8 @@ def test_a_leader_with_slow_snapshots_hands_over_to_faster_disks(tmp_path, follo
         wait_until(lambda: write_and_count("saved snapshot") > saved, "a snapshot")
 
         set_sync_ms(tmp_path, leader.running.pid, 900)
-        wait_until(lambda: write_and_count("handing over the leadership"), "the transfer")
+        # Several writers keep the followers' disks busy, so an acknowledgement takes two syncs.
+        with ThreadPoolExecutor(WRITERS) as pool:
+            for writer in [pool.submit(write_until_transfer) for _ in range(WRITERS)]:
+                writer.result()
         set_sync_ms(tmp_path, leader.running.pid, 0)
