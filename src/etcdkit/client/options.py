@@ -191,9 +191,6 @@ def make_ssl_context(
     ca: str, cert: str, key: str, *, is_insecure: bool, key_password: Text | None = None
 ) -> ssl.SSLContext:
     """Return the TLS settings for files in PEM format. Raise OSError if one cannot be read."""
-    from etcdkit.client.tls import default_context, load_certificate
+    from etcdkit.client.tls import context_from_files
 
-    context = default_context(ca, verify=not is_insecure)
-    if cert:
-        load_certificate(context, cert, key, key_password)
-    return context
+    return context_from_files(ca, cert, key, key_password, verify=not is_insecure)

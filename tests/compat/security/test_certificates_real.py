@@ -20,7 +20,7 @@ from etcdkit.admin.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.urls import Url
 from etcdkit.cli.common.tls import client_context
-from etcdkit.client.tls import default_context, load_certificate
+from etcdkit.client.tls import context_from_files
 from etcdkit.testing.launcher import OURS
 from etcdkit.testing.process import Process
 from etcdkit.transport.grpc.blocking import BlockingChannel
@@ -103,8 +103,7 @@ class Member:
             return client_context(**files, authority="trusted.pem", verify=True), host
 
         async def ask_with_asyncio():
-            context = default_context("trusted.pem")
-            load_certificate(context, **files)
+            context = context_from_files("trusted.pem", **files)
             with closing(Channel(address, ssl_context=context, connect_timeout=PATIENCE_SECONDS)) as channel:
                 return await channel.unary(STATUS, b"", PATIENCE_SECONDS)
 

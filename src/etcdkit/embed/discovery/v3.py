@@ -80,7 +80,7 @@ def _ssl_context(config: Config, log: logging.Logger) -> ssl.SSLContext | None:
         return None
     settings = replace(settings, is_self_signed=config.discovery_insecure_skip_tls_verify)
     try:
-        return Credentials(settings, log).client_context()
+        return Credentials(settings, log).grpc_context()
     except TlsFilesError as error:
         raise StartError(str(error)) from None
 

@@ -23,6 +23,7 @@ from etcdkit.transport.dial.standard_context import StandardContext
 # OpenSSL's codes: a wrong signature or an unknown issuer; another host name.
 WRONG_ISSUER: Final = frozenset({7, 18, 19, 20, 21})
 WRONG_NAME: Final = 62
+_FIND_SUCCESSOR: Final = "_etcdkit_find_successor"
 
 
 class ClientContext(StandardContext):
@@ -36,7 +37,15 @@ class ClientContext(StandardContext):
         return [self, *self.fallbacks]
 
 
+def set_successor(context: ssl.SSLContext, find: Callable[[], ssl.SSLContext | None]) -> None:
+    """Let each handshake call `find`. If that returns a context, it is used instead of this one."""
+    # Not a field of ClientContext, because with truststore we make contexts of its class, too.
+    setattr(context, _FIND_SUCCESSOR, find)
+
+
 def contexts_to_try(context: ssl.SSLContext) -> list[ssl.SSLContext]:
+    if find := getattr(context, _FIND_SUCCESSOR, None):
+        context = find() or context
     return [*context.with_fallbacks()] if isinstance(context, ClientContext) else [context]
 
 

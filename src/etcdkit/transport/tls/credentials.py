@@ -24,9 +24,9 @@ import json
 import logging
 import ssl
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.certificate_expiry import find_bundle_expiry, find_first_expiry
 from etcdkit.base.log import log_info, log_warn
@@ -38,16 +38,18 @@ from etcdkit.transport.dial.context import (
     ClientContext,
     load_key_pair,
     make_context,
+    set_successor,
     trust,
     without_added_cas,
 )
+from etcdkit.transport.dial.from_files import FromFiles, find_file_state
+from etcdkit.transport.dial.from_files import TlsFilesError as TlsFilesError
 from etcdkit.transport.dial.names import Certificate, common_name, is_name_valid
 from etcdkit.transport.tls.ciphers import DEFAULT_SUITES, openssl_names
 from etcdkit.transport.tls.errors import TlsRefused
 from etcdkit.transport.tls.files import KeyPair, read_authorities, read_key_pair
-from etcdkit.transport.tls.files import TlsFilesError as TlsFilesError
 from etcdkit.transport.tls.own_certificate import CURES, CertificateFault, find_own_fault, is_sound
-from etcdkit.transport.tls.revocation import FileState, RevocationList, file_state
+from etcdkit.transport.tls.revocation import RevocationList
 from etcdkit.transport.tls.sessions import ServerContext
 from etcdkit.transport.tls.settings import TlsSettings
 
@@ -57,8 +59,6 @@ if TYPE_CHECKING:
 VERSIONS: Final = {"TLS1.2": ssl.TLSVersion.TLSv1_2, "TLS1.3": ssl.TLSVersion.TLSv1_3}
 # As in etcd: only HTTP/2 is offered; a client that does not want it uses HTTP/1.1.
 ALPN_HTTP2: Final = ("h2",)
-
-ValueT = TypeVar("ValueT")
 
 
 class Credentials:
@@ -73,9 +73,13 @@ class Credentials:
         self.revoked = RevocationList(settings.crl_file, log) if settings.crl_file else None
         served = (settings.cert_file, settings.key_file)
         shown = (settings.client_cert_file or settings.cert_file, settings.client_key_file or settings.key_file)
-        self._server_pair = _FromFiles(served, functools.partial(read_key_pair, *served, log), log)
-        self._client_pair = _FromFiles(shown, functools.partial(read_key_pair, *shown, log), log)
-        self._authorities: _FromFiles[PemFile] = _FromFiles((settings.trusted_ca_file,), self._read_authorities, log)
+
+        def warn(error: Exception) -> None:
+            log_warn(log, "failed to create cert", error=str(error))
+
+        self._server_pair = FromFiles(served, functools.partial(read_key_pair, *served, log), warn)
+        self._client_pair = FromFiles(shown, functools.partial(read_key_pair, *shown, log), warn)
+        self._authorities: FromFiles[PemFile] = FromFiles((settings.trusted_ca_file,), self._read_authorities, warn)
         self._server: ServerContext | LenientContext | None = None
         self._server_parts: tuple[object, ...] = ()  # What it was built from.
         self._client_for = functools.lru_cache(maxsize=2)(self._make_client)  # With and without ALPN.
@@ -96,7 +100,7 @@ class Credentials:
         """Return the context for an accepted connection. Raise TlsFilesError if there has never been a valid one."""
         pair, authorities = self._server_pair.get(), self._find_authorities()
         # With the CRL: a client whose certificate was replaced would otherwise resume the session of the revoked one.
-        parts = (pair, authorities, _state_or_none(self.settings.crl_file), self._has_seen_odd_usage)
+        parts = (pair, authorities, find_file_state(self.settings.crl_file), self._has_seen_odd_usage)
         if self._server is None or self._server_parts != parts or self._server.is_spent:
             self._server, self._server_parts = self._make_server(pair, authorities), parts
         return self._server
@@ -112,9 +116,9 @@ class Credentials:
 
         Raise TlsFilesError.
         """
-        context = _CurrentContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.find = lambda: self.client_context(ALPN_HTTP2)
-        context.find()
+        self.client_context(ALPN_HTTP2)
+        context = ClientContext(ssl.PROTOCOL_TLS_CLIENT)
+        set_successor(context, lambda: self.client_context(ALPN_HTTP2))
         return context
 
     def find_own_fault(self, hosts: Sequence[str], *, is_peer: bool) -> tuple[str, CertificateFault] | None:
@@ -235,40 +239,6 @@ class Credentials:
             raise TlsFilesError(f"no cipher suite of {list(settings.cipher_suites)} can be used: {error}") from None
 
 
-class _FromFiles(Generic[ValueT]):
-    """A value that is made from files, and made again when one of them changes. If that fails, the last one stays."""
-
-    def __init__(self, paths: Sequence[str], make: Callable[[], ValueT], log: logging.Logger) -> None:
-        self._paths = paths
-        self._make = make
-        self._log = log
-        self.value: ValueT | None = None
-        self._states: list[FileState | None] = []
-
-    def get(self) -> ValueT:
-        """Raise TlsFilesError if there has never been a value."""
-        # Taken before the files are read, so that a change meanwhile is noticed the next time.
-        states = [_state_or_none(path) for path in self._paths]
-        if self.value is None or states != self._states:
-            try:
-                self.value = self._make()
-            except TlsFilesError as error:
-                if self.value is None:
-                    raise
-                log_warn(self._log, "failed to create cert", error=str(error))
-            self._states = states
-        return self.value
-
-
-class _CurrentContext(ClientContext):
-    """Each connection is made by the context that `find` returns then. Settings of this object have no effect."""
-
-    find: Callable[[], ClientContext]
-
-    def with_fallbacks(self) -> list[ClientContext]:
-        return self.find().with_fallbacks()
-
-
 def _check_settings(settings: TlsSettings) -> None:
     cert, key = settings.client_cert_file, settings.client_key_file
     if not settings.is_empty and bool(cert) != bool(key):
@@ -280,10 +250,3 @@ def _check_settings(settings: TlsSettings) -> None:
         raise TlsFilesError(
             f"AllowedCNs and AllowedHostnames are mutually exclusive (cns=[{cns}], hostnames=[{hosts}])"
         )
-
-
-def _state_or_none(path: str) -> FileState | None:
-    try:
-        return file_state(path) if path else None
-    except OSError:
-        return None

@@ -12,10 +12,7 @@ from dataclasses import dataclass
 from etcdkit.base.log import log_warn
 from etcdkit.base.pem import PEM_BYTES_MAX, PemFile, read_blocks
 from etcdkit.transport.dial.context import load_key_pair, trust
-
-
-class TlsFilesError(Exception):
-    """The files are missing or not usable."""
+from etcdkit.transport.dial.from_files import TlsFilesError
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

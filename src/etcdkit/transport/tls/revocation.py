@@ -7,13 +7,13 @@ The file is checked for changes at each handshake. If it cannot be read, every c
 from __future__ import annotations
 
 import logging
-import os
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.log import log_warn
 from etcdkit.base.pem import read_blocks
 from etcdkit.base.x509 import X509Fields
+from etcdkit.transport.dial.from_files import FileState, file_state
 from etcdkit.transport.tls.errors import TlsRefused
 
 if TYPE_CHECKING:
@@ -22,14 +22,6 @@ if TYPE_CHECKING:
 # A list with a million entries has about 40 MB.
 CRL_BYTES_MAX: Final = 64 * 1024 * 1024
 _PEM_BEGIN: Final = b"-----BEGIN X509 CRL-----"
-
-FileState = tuple[int, int, int, int]
-
-
-def file_state(path: str) -> FileState:
-    """Return values that change when the file changes. Raise OSError."""
-    status = os.stat(path)
-    return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino
 
 
 class RevocationList:

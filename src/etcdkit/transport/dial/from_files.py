@@ -1,0 +1,66 @@
+"""A value that is made from TLS files, and made again when one of them changes. If that fails, the last one stays.
+
+Threads share it without a lock, which a fork could leave taken. At worst, two of them make the same value.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from typing import Generic, TypeVar
+
+ValueT = TypeVar("ValueT")
+FileState = tuple[int, int, int, int]
+
+
+class TlsFilesError(Exception):
+    """The files are missing or not usable."""
+
+
+def file_state(path: str) -> FileState:
+    """Return values that change when the file changes, or a link on its path. Raise OSError."""
+    status = os.stat(path)
+    return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino
+
+
+def find_file_state(path: str) -> FileState | None:
+    try:
+        return file_state(path) if path else None
+    except OSError:
+        return None
+
+
+class FromFiles(Generic[ValueT]):
+    """`warn` gets the error of `make`, once for each change."""
+
+    def __init__(self, paths: Sequence[str], make: Callable[[], ValueT], warn: Callable[[Exception], None]) -> None:
+        self._paths = paths
+        self._make = make
+        self._warn = warn
+        self._last: tuple[list[FileState | None], ValueT | None] = ([], None)
+        self._warned: list[FileState | None] = []
+
+    @property
+    def value(self) -> ValueT | None:
+        return self._last[1]
+
+    def get(self) -> ValueT:
+        """Raise the error of `make` if there has never been a value."""
+        # Taken before the files are read, so that a change meanwhile is noticed the next time.
+        states = [find_file_state(path) for path in self._paths]
+        last_states, value = self._last
+        if value is not None and states == last_states:
+            return value
+        try:
+            value = self._make()
+            self._warned = []
+        except (TlsFilesError, OSError) as error:
+            if value is None:
+                raise
+            if states != self._warned:
+                self._warned = states
+                self._warn(error)
+            if isinstance(error, OSError):
+                return value  # "Too many open files" passes without a change, so the next call tries again.
+        self._last = states, value
+        return value
