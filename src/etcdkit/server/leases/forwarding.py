@@ -62,15 +62,15 @@ class LeaseForwarding:
         self._attempts: list[asyncio.Timeout] = []
         self.leader_takes_batches = True  # assumed of each new leader
 
-    def on_new_leader(self) -> None:
-        """Interrupt all attempts, so that their requests go to the new leader at once."""
+    def interrupt(self) -> None:
+        """Interrupt all attempts, so that their requests look for the leader again."""
         for attempt in self._attempts:
             if not attempt.expired():
                 attempt.reschedule(0)
 
     @asynccontextmanager
-    async def until_new_leader(self) -> AsyncIterator[None]:
-        """Leave the block early, without an error, if there is a new leader."""
+    async def until_interrupted(self) -> AsyncIterator[None]:
+        """Leave the block early, without an error, at the next `interrupt`."""
         with suppress(TimeoutError):
             async with asyncio.timeout(None) as attempt:
                 self._attempts.append(attempt)
@@ -79,7 +79,11 @@ class LeaseForwarding:
                 finally:
                     self._attempts.remove(attempt)
 
-    async def renew(self, lease_id: int) -> int:
+    def make_deadline(self) -> float:
+        """Return the deadline of a request that arrives now."""
+        return self._clock() + self._timeout_seconds
+
+    async def renew(self, lease_id: int, deadline: float | None = None) -> int:
         """Return the TTL that the leader gave the lease. Raise LeaseNotFound, NoLeader, Timeout or LeaderIsHere."""
         body = rpc_pb2.LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
 
@@ -87,14 +91,16 @@ class LeaseForwarding:
             response = rpc_pb2.LeaseKeepAliveResponse.FromString(answer)
             return response.TTL if response.ID == lease_id else None
 
-        return await self._ask_in_turn(LEASES_PATH, body, read)
+        return await self._ask_in_turn(LEASES_PATH, body, read, deadline)
 
     async def renew_batch(self, lease_ids: Sequence[int]) -> Sequence[int]:
         """Return a TTL or NOT_RENEWED for each lease. Raise BatchesUnknown, NoLeader, Timeout or LeaderIsHere."""
         body = encode_numbers(lease_ids)
-        return await self._ask(LEASES_BATCH_PATH, body, partial(find_ttls, body), self._clock() + self._timeout_seconds)
+        return await self._ask(LEASES_BATCH_PATH, body, partial(find_ttls, body), self.make_deadline())
 
-    async def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse:
+    async def time_to_live(
+        self, request: rpc_pb2.LeaseTimeToLiveRequest, deadline: float | None = None
+    ) -> rpc_pb2.LeaseTimeToLiveResponse:
         """Return the leader's response, without its header. Raise as `renew`."""
         wrapped = lease_pb2.LeaseInternalRequest(LeaseTimeToLiveRequest=request)
 
@@ -103,22 +109,25 @@ class LeaseForwarding:
             response.ClearField("header")
             return response if response.ID == request.ID else None
 
-        return await self._ask_in_turn(LEASES_INTERNAL_PATH, wrapped.SerializeToString(), read)
+        return await self._ask_in_turn(LEASES_INTERNAL_PATH, wrapped.SerializeToString(), read, deadline)
 
-    async def _ask_in_turn(self, path: str, body: bytes, read: Callable[[bytes], T | None]) -> T:
-        deadline = self._clock() + self._timeout_seconds
+    async def _ask_in_turn(
+        self, path: str, body: bytes, read: Callable[[bytes], T | None], deadline: float | None
+    ) -> T:
+        if deadline is None:
+            deadline = self.make_deadline()
         async with self._slots:
             return await self._ask(path, body, read, deadline)
 
     async def _ask(self, path: str, body: bytes, read: Callable[[bytes], T | None], deadline: float) -> T:
-        error: EtcdError = NoLeader()
+        error: EtcdError = Timeout() if self._view.leader_peer_urls() else NoLeader()
         while (left := deadline - self._clock()) > 0:
             if self._view.is_leader:
                 raise LeaderIsHere
             urls = self._view.leader_peer_urls()
             if urls:
                 error = Timeout()
-            async with self.until_new_leader():
+            async with self.until_interrupted():
                 for url in urls:
                     result = await self._try(url + path, body, read, max(0.0, left))
                     if result is not None:

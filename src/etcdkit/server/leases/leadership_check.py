@@ -1,4 +1,4 @@
-"""Leadership check: a leader asks a quorum before it renews or revokes leases.
+"""Leadership check: a leader asks a quorum before it answers keep-alives or revokes leases.
 
 A leader whose disk hangs, or that is partitioned from the others, learns late that there is a new leader. Until then it
 would renew leases without the new leader's knowledge, and later propose to revoke leases that were renewed at the new
@@ -101,6 +101,8 @@ class LeadershipCheck:
         # The current round may have begun before this process was paused: its result may be too old already.
         if self._round is not None and await asyncio.shield(self._round) and self.is_confirmed(first_round):
             return True
+        if not self._raft.is_leader:  # deposed during that round
+            return False
         if self._round is None:
             self._round = asyncio.get_running_loop().create_future()
             self._tasks.start(self._ask(self._round))

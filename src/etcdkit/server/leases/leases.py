@@ -79,11 +79,12 @@ class Leases:
         return self._leadership_check.is_overdue
 
     def on_leader_change(self, *, is_self: bool) -> None:
+        is_deposed = not is_self and (self.waits_for_term or self._lessor.is_primary)
         self.waits_for_term = is_self
         self._lessor.demote()
         self._forwarding.leader_takes_batches = True
-        if self._leader.leader_id and self._has_fast_failover:
-            self._forwarding.on_new_leader()
+        if is_deposed or (self._leader.leader_id and self._has_fast_failover):
+            self._forwarding.interrupt()
 
     def start_expiry(self) -> None:
         """This member leads, and has applied an entry of its term: from now on leases can be renewed, and expire."""

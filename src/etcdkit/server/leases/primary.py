@@ -5,6 +5,9 @@
 Both conditions are nearly always true, and then the answer comes at once; otherwise the request waits for a short time.
 Only before it answers that a lease does not exist, the leader always asks a quorum.
 
+A keep-alive extends its lease before it waits, or the lease could expire meanwhile. That needs no confirmation, because
+a lease may live longer than promised. It is renewed again with the response, from which the client counts.
+
 Upstream: EtcdServer.LeaseRenew, EtcdServer.leaseTimeToLive, lease/leasehttp.
 """
 
@@ -46,7 +49,8 @@ class LeasePrimary:
         return self._lessor.renew(lease_id, self._clock())
 
     async def renew(self, lease_id: int) -> int:
-        """Renew a lease as soon as that is safe. Raise LeaseNotFound, NotPrimary or TimeoutWaitAppliedIndex."""
+        """Renew a lease and return its TTL. Raise LeaseNotFound, NotPrimary or TimeoutWaitAppliedIndex."""
+        self._lessor.extend(lease_id, self._clock())
         with suppress(LeaseNotFound):
             return await self._renew_confirmed(lease_id, anew=False)
         return await self._renew_confirmed(lease_id, anew=True)
@@ -60,6 +64,9 @@ class LeasePrimary:
 
     async def renew_batch(self, lease_ids: Sequence[int]) -> list[int]:
         """Renew leases under the conditions of `renew`. Return each TTL, or NOT_RENEWED: then only `renew` can tell."""
+        arrived_at = self._clock()
+        for lease_id in lease_ids:
+            self._lessor.extend(lease_id, arrived_at)
         late_seconds = await self._wait_renewable()
         ttls = []
         for lease_id in lease_ids:

@@ -116,21 +116,23 @@ class ForwardingRenewer:
         self._tasks.start_request(self._renew_later(lease_id, answer), answer)
 
     async def _renew_later(self, lease_id: int, answer: Callable[[int | EtcdError], None]) -> None:
-        answer(await self._wherever(lambda: self._primary.renew(lease_id), lambda: self._forwarding.renew(lease_id)))
+        answer(await self._wherever(partial(self._primary.renew, lease_id), partial(self._forwarding.renew, lease_id)))
 
     async def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse:
         """Describe a lease, without a header. Raise LeaseNotFound, or another EtcdError if no leader answered."""
         return await self._wherever(
-            lambda: self._primary.time_to_live(request), lambda: self._forwarding.time_to_live(request)
+            partial(self._primary.time_to_live, request), partial(self._forwarding.time_to_live, request)
         )
 
-    async def _wherever(self, here: Callable[[], Awaitable[T]], there: Callable[[], Awaitable[T]]) -> T:
+    async def _wherever(self, here: Callable[[], Awaitable[T]], there: Callable[[float], Awaitable[T]]) -> T:
+        # The time spent as the leader counts: a client may wait for the error before it tries another member.
+        deadline = self._forwarding.make_deadline()
         for _ in range(TURNS_MAX):
             try:
                 if not self._view.is_leader:
-                    return await there()
+                    return await there(deadline)
                 # `here` waits for this member's disk, which may be frozen. A new leader can answer without it.
-                async with self._forwarding.until_new_leader():
+                async with self._forwarding.until_interrupted():
                     return await here()
             except LeaderIsHere:
                 continue

@@ -253,6 +253,12 @@ class Lessor:
         self.renewed_count += 1
         return lease.ttl
 
+    def extend(self, lease_id: int, now: float) -> None:
+        """Keep a lease for its TTL from now, while its `renew` must wait. An expired lease stays expired."""
+        lease = self._leases.get(lease_id)
+        if lease is not None and lease.deadline > now:
+            lease.deadline = max(lease.deadline, now + lease.ttl)
+
     def may_have_expired(self, now: float) -> bool:
         """Return False if `expired` would certainly return nothing."""
         return self._queue.may_have_expired(now)

@@ -186,7 +186,7 @@ def test_a_leader_asks_a_quorum_before_it_denies_a_lease(tmp_path: Path) -> None
     run(scenario())
 
 
-def test_a_leader_that_nobody_confirms_renews_nothing(tmp_path: Path) -> None:
+def test_a_leader_that_nobody_confirms_promises_nothing(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_fixture(tmp_path) as fixture:
             fixture.lead()
@@ -411,7 +411,7 @@ def test_the_own_leases_are_described_here(tmp_path: Path) -> None:
 class NeverThere(LeaseForwarding):
     """Whenever the leader is looked for, it is this member; whenever it is asked, it is not."""
 
-    async def renew(self, lease_id: int) -> int:
+    async def renew(self, lease_id: int, deadline=None) -> int:
         raise LeaderIsHere
 
     async def renew_batch(self, lease_ids):
@@ -439,7 +439,7 @@ def test_a_renewal_that_waits_at_the_old_leader_goes_to_the_new_one(tmp_path: Pa
             await until(lambda: check.is_asking)
 
             fixture.view.is_leader, fixture.view.urls = False, [url]
-            fixture.renewer._forwarding.on_new_leader()
+            fixture.renewer._forwarding.interrupt()
 
             assert await asyncio.wait_for(renewal, LONG_SECONDS) == 60
 
