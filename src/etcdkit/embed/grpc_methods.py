@@ -88,7 +88,7 @@ def _make_header(server: Server) -> HeaderEncoder:
     return HeaderEncoder(
         cluster_id=server.cluster_id,
         member_id=server.member_id,
-        get_term=partial(getattr, server.raft, "term"),  # runs for each response, where a lambda is slower
+        get_term=partial(getattr, server.state.applier, "term"),  # runs for each response, where a lambda is slower
         get_revision=lambda: server.store.current_revision,
     )
 

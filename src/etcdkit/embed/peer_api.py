@@ -63,7 +63,7 @@ def build_peer_api(
     handlers = PeerHandlers(
         cluster_id=server.cluster_id,
         member_id=server.member_id,
-        term=lambda: server.raft.term,
+        term=lambda: server.state.applier.term,
         promote=promote,
         hash_kv=server.upkeep.maintenance.hash_kv,
         is_downgrading=is_downgrading,

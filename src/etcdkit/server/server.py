@@ -302,6 +302,7 @@ class Server:
             service=self.service,
             raft=self.raft,
             v2store=self.state.v2store,
+            get_term=lambda: self.state.applier.term,
             wall_ns=environment.wall_ns,
             may_update_directories=lambda: len(self.membership.get_members()) == 1,
             newer=self.peers.newer,
@@ -322,7 +323,7 @@ class Server:
             fragment_bytes_max=settings.request_bytes_max + FRAGMENT_OVERHEAD_BYTES,
             progress_interval_seconds=settings.progress_notify_seconds,
             random=environment.random,
-            get_term=lambda: self.raft.term,
+            get_term=lambda: self.state.applier.term,
             backlog_bytes_max=self.budget.backlog_bytes_max,
         )
         self.state.applier.pause_slices_while(self.watches.has_unsent_revisions)

@@ -109,9 +109,11 @@ class EtcdCluster(Served[ClusterMember]):
         while time.monotonic() < until:
             candidates = [member for member in self.members if member.can_answer and not member.is_cut]
             # One that was cut off may lead in its own eyes for a moment, but in an older term.
-            terms = {self._find_term_led(member): member for member in candidates}
-            if max(terms, default=0) > 0:
-                return terms[max(terms)]
+            # A new leader reports that term, too, until it has applied an entry of its own.
+            terms = [self._find_term_led(member) for member in candidates]
+            newest = max(terms, default=0)
+            if newest > 0 and terms.count(newest) == 1:
+                return candidates[terms.index(newest)]
             time.sleep(LOOK_SECONDS)
         raise TimeoutError("the members have elected no leader")
 

@@ -108,7 +108,8 @@ def check_agreement(facts: ClusterFacts) -> Iterator[Finding]:
     first = {each.name: (each.status.leader, each.status.raftTerm) for each in facts.members if each.status}
     views = {each.name: (it.leader, it.raftTerm) for each in facts.members if (it := each.later_status) and it.leader}
     views = {name: view for name, view in views.items() if view == first[name]}
-    if len(set(views.values())) > 1:
+    # The term is that of the last applied entry, so it is lower at a member that catches up.
+    if len({leader for leader, _ in views.values()}) > 1:
         shown = ", ".join(f"{name}: {format_id(leader)} in term {term}" for name, (leader, term) in views.items())
         command = f"{facts.etcdctl()} endpoint status --cluster -w table  # if it stays so, stop the clients"
         yield Finding(f"The members have different leaders ({shown}).", command, True)

@@ -54,6 +54,7 @@ class V2Keys:
         service: Service,
         raft: RaftNode,
         v2store: V2Store,
+        get_term: Callable[[], int],
         wall_ns: Callable[[], int],
         may_update_directories: Callable[[], bool],
         newer: NewerMembers,
@@ -65,6 +66,7 @@ class V2Keys:
         self._service = service
         self._raft = raft
         self._v2store = v2store
+        self._get_term = get_term
         self.wall_ns = wall_ns
         self.may_update_directories = may_update_directories
         self._newer = newer
@@ -80,7 +82,7 @@ class V2Keys:
 
     @property
     def raft_term(self) -> int:
-        return self._raft.term
+        return self._get_term()
 
     def get(self, path: str, *, recursive: bool) -> V2Event:
         """Return the node at `path` of the store. Raise V2Error, EtcdError."""

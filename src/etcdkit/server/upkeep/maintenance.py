@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncGenerator, AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from contextlib import aclosing, asynccontextmanager, closing
 from typing import Final
 
@@ -48,6 +48,7 @@ class Maintenance:
         *,
         loop: asyncio.AbstractEventLoop,
         raft: RaftNode,
+        get_term: Callable[[], int],
         member_id: int,
         store: Store,
         backend: ServerBackend,
@@ -60,6 +61,7 @@ class Maintenance:
     ) -> None:
         self._loop = loop
         self._raft = raft
+        self._get_term = get_term
         self._member_id = member_id
         self._store = store
         self._backend = backend
@@ -79,7 +81,7 @@ class Maintenance:
             dbSize=self._backend.size_bytes(),
             leader=raft.leader_id,
             raftIndex=raft.committed_index,
-            raftTerm=raft.term,
+            raftTerm=self._get_term(),
             raftAppliedIndex=raft.applied_index,
             dbSizeInUse=self._backend.size_in_use_bytes(),
             isLearner=myself is not None and myself.is_learner,

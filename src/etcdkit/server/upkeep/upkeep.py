@@ -76,6 +76,7 @@ class Upkeep:
         self.maintenance = Maintenance(
             loop=loop,
             raft=raft,
+            get_term=lambda: state.applier.term,
             member_id=member_id,
             store=state.store,
             backend=backend,

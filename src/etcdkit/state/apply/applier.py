@@ -143,7 +143,7 @@ class Applier:
 
     @property
     def term(self) -> int:
-        """Term of the last entry that was given to apply."""
+        """Term of the last applied entry. Clients get this one: Patroni detects a stale member by its lower term."""
         return self._term
 
     @property
