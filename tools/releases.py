@@ -10,6 +10,7 @@ from tools.environment import REPOSITORY, create_release
 
 # The newest first.
 COMMITS: Final = {
+    "0.7.0": "5d71f522",
     "0.6.0": "27e0eaac",
     "0.5.0": "92a889b3",
     "0.4.1": "1663e98c",
