@@ -108,6 +108,12 @@ def test_members_that_disagree_twice_are_no_election(view):
     assert not list(CHECKS["agreement"](facts))
 
 
+def test_a_member_that_catches_up_has_an_older_term():
+    facts = cluster(member(1, term=3), member(2))
+    facts.members[0].status.raftAppliedIndex = 100
+    assert not list(CHECKS["agreement"](facts))
+
+
 def test_an_endpoint_with_a_member_list_of_its_own():
     """As after --force-new-cluster on one of them: the id of the cluster stays."""
     facts = cluster(member(1))

@@ -108,8 +108,8 @@ def check_agreement(facts: ClusterFacts) -> Iterator[Finding]:
     first = {each.name: (each.status.leader, each.status.raftTerm) for each in facts.members if each.status}
     views = {each.name: (it.leader, it.raftTerm) for each in facts.members if (it := each.later_status) and it.leader}
     views = {name: view for name, view in views.items() if view == first[name]}
-    # The term is that of the last applied entry, so it is lower at a member that catches up.
-    if len({leader for leader, _ in views.values()}) > 1:
+    steady = [each.later_status for each in facts.members if each.later_status and each.name in views]
+    if any(_contradicts(one, other) for one in steady for other in steady):
         shown = ", ".join(f"{name}: {format_id(leader)} in term {term}" for name, (leader, term) in views.items())
         command = f"{facts.etcdctl()} endpoint status --cluster -w table  # if it stays so, stop the clients"
         yield Finding(f"The members have different leaders ({shown}).", command, True)
@@ -118,6 +118,12 @@ def check_agreement(facts: ClusterFacts) -> Iterator[Finding]:
         command = f"{facts.etcdctl(*facts.endpoints)} endpoint status -w table  # if it stays so, stop the clients"
         yield Finding(f"The endpoints list different members ({shown}).", command, True)
     yield from _compare_roles(facts)
+
+
+def _contradicts(one: rpc.StatusResponse, other: rpc.StatusResponse) -> bool:
+    """The term is that of the last applied entry, so it may be lower at a member that catches up."""
+    is_behind = one.raftAppliedIndex < other.raftAppliedIndex
+    return one.leader != other.leader or (one.raftTerm < other.raftTerm and not is_behind)
 
 
 def _compare_roles(facts: ClusterFacts) -> Iterator[Finding]:
