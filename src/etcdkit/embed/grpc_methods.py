@@ -55,6 +55,7 @@ class GrpcApi:
     dispatcher: Dispatcher
     watch: WatchApi
     keep_alive: LeaseKeepAliveApi
+    election: ElectionApi
     health: HealthApi
     interceptors: Interceptors
     local: LocalMethods
@@ -70,6 +71,7 @@ class GrpcApi:
         """End the calls that require a leader."""
         self.watch.cut_leaderless()
         self.keep_alive.cut_leaderless()
+        self.election.cut_leaderless()
 
     # -- shutdown
 
@@ -139,11 +141,12 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     health = HealthApi()
     methods: Methods = {}
     local = LocalMethods(methods)  # Lock and Election use the other methods
+    election = ElectionApi(local, tasks)
     handlers = {
         **_key_handlers(kv, ranges, watch, lease, keep_alive),
         **_member_handlers(cluster, maintenance, health, TopApi(traffic.traffic, header, permissions.auth)),
         **_auth_handlers(auth),
-        **_queue_handlers(LockApi(local, tasks), ElectionApi(local, tasks)),
+        **_queue_handlers(LockApi(local, tasks), election),
     }
     methods.update(_bind(handlers))
     return GrpcApi(
@@ -151,6 +154,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         dispatcher=dispatcher,
         watch=watch,
         keep_alive=keep_alive,
+        election=election,
         health=health,
         interceptors=_add_interceptors(server, methods, authenticator, traffic, dispatcher),
         local=local,

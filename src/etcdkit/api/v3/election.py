@@ -14,9 +14,9 @@ from contextlib import aclosing
 from typing import Final
 
 from etcdkit.api.v3.local import LocalMethods
-from etcdkit.api.v3.queue_calls import local_queue
+from etcdkit.api.v3.queue_calls import local_queue, waiting_queue
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream, unary_that_waits
-from etcdkit.base.errors import UNKNOWN, EtcdError, LeaseNotFound, Stopped
+from etcdkit.base.errors import UNKNOWN, EtcdError, LeaseNotFound, NoLeader, Stopped
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.client.rpc.queue import Place, Queue
 from etcdkit.client.rpc.request import compare, put_request, txn_request
@@ -33,6 +33,7 @@ class ElectionApi:
 
     def __init__(self, methods: LocalMethods, tasks: TaskOwner) -> None:
         self._methods = methods
+        self._observers: dict[WaitingCall, None] = {}  # those that require a leader
         pb = v3election_pb2
         self.campaign = unary_that_waits(tasks, pb.CampaignRequest.FromString, self._campaign)
         self.proclaim = unary_that_waits(tasks, pb.ProclaimRequest.FromString, self._proclaim)
@@ -41,7 +42,7 @@ class ElectionApi:
         self.observe = server_stream(tasks, pb.LeaderRequest.FromString, self._observe)
 
     async def _campaign(self, call: Call, request: v3election_pb2.CampaignRequest) -> bytes:
-        queue = local_queue(self._methods, call, request.name)
+        queue = waiting_queue(self._methods, call, request.name)
         place = await queue.enter(request.lease, request.value)
         if place.value != request.value:  # the key existed before, with another value
             await self._update(queue, place, request.value)
@@ -80,9 +81,16 @@ class ElectionApi:
 
     # -- the stream
 
+    def cut_leaderless(self) -> None:
+        """End the Observe calls that require a leader. Campaign calls go on waiting, as upstream."""
+        for waiting in list(self._observers):
+            waiting.abort(NoLeader())
+
     async def _observe(self, waiting: WaitingCall, request: v3election_pb2.LeaderRequest) -> None:
         """Observe. Errors inside, such as missing permissions, end the stream without a status text, as in etcd."""
         queue = local_queue(self._methods, waiting.call, request.name)
+        if waiting.call.metadata(b"hasleader") == b"true":
+            self._observers[waiting] = None
         try:
             async with aclosing(queue.observe()) as leaders:
                 async for leader in leaders:
@@ -91,6 +99,8 @@ class ElectionApi:
             raise
         except EtcdError:
             return
+        finally:
+            self._observers.pop(waiting, None)
 
 
 def _leader_of(

@@ -179,6 +179,9 @@ class LocalCall:
         return self.origin.peer_common_name()
 
     def metadata(self, name: bytes) -> bytes | None:
+        # A lock or an election checks for a leader itself. If a step failed without one, its key would stay behind.
+        if name == b"hasleader" and not isinstance(self.origin, WebOrigin):
+            return None
         return self.origin.metadata(name)
 
     def respond(self, message: bytes | list[bytes]) -> None:

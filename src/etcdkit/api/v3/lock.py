@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdkit.api.v3.local import LocalMethods
-from etcdkit.api.v3.queue_calls import QueueCalls, local_queue
+from etcdkit.api.v3.queue_calls import QueueCalls, waiting_queue
 from etcdkit.api.v3.waiting_call import unary_that_waits
 from etcdkit.base.errors import UNKNOWN, EtcdError
 from etcdkit.base.tasks import TaskOwner
@@ -22,7 +22,7 @@ class LockApi:
         self.unlock = unary_that_waits(tasks, v3lock_pb2.UnlockRequest.FromString, self._unlock)
 
     async def _lock(self, call: Call, request: v3lock_pb2.LockRequest) -> bytes:
-        queue = local_queue(self._methods, call, request.name)
+        queue = waiting_queue(self._methods, call, request.name)
         place = await queue.enter(request.lease)
         header = await queue.wait_turn(place)
         if header is None:

@@ -9,8 +9,8 @@ from __future__ import annotations
 from google.protobuf.message import Message
 
 from etcdkit.api.v3.local import LocalMethods, Origin
-from etcdkit.base.errors import UNKNOWN, EtcdError, Stopped
-from etcdkit.client.rpc.method import WATCH_PATH, Answer, Method
+from etcdkit.base.errors import UNKNOWN, EtcdError, Stopped, Timeout
+from etcdkit.client.rpc.method import KV_RANGE, WATCH_PATH, Answer, Method
 from etcdkit.client.rpc.queue import Queue
 from etcdkit.pb import rpc_pb2
 
@@ -31,6 +31,21 @@ class QueueCalls:
 
     def watch(self, request: rpc_pb2.WatchCreateRequest) -> QueueWatch:
         return QueueWatch(self._methods, self._origin, request)
+
+
+class WaiterCalls(QueueCalls):
+    """The calls of Lock and Campaign. Their reads wait for a quorum until the client leaves, or the member stops.
+
+    A waiter that failed without a quorum could not delete its key, which would take the lock later.
+    """
+
+    async def call(self, target: Method[Answer], request: Message) -> Answer:
+        while True:
+            try:
+                return await super().call(target, request)
+            except EtcdError as error:
+                if target.path != KV_RANGE.path or error.text != Timeout.text:
+                    raise
 
 
 class QueueWatch:
@@ -60,3 +75,8 @@ def _for_client(error: EtcdError) -> EtcdError:
 def local_queue(methods: LocalMethods, origin: Origin, name: bytes) -> Queue:
     """Return the queue of a lock or an election for the client behind `origin`."""
     return Queue(QueueCalls(methods, origin), name)
+
+
+def waiting_queue(methods: LocalMethods, origin: Origin, name: bytes) -> Queue:
+    """Like `local_queue`, for a client that waits in it."""
+    return Queue(WaiterCalls(methods, origin), name)

@@ -53,6 +53,12 @@ class WaitingCall:
         """Wait while the client does not read."""
         await self._has_room.wait()
 
+    def abort(self, error: EtcdError) -> None:
+        """End the call with `error`, and cancel its task."""
+        self._finish(error)
+        if self._task is not None:
+            self._task.cancel()
+
     async def _run(self, request: Any) -> None:
         await self._work(self, request)
         self._finish()

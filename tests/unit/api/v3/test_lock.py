@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.base.errors import UNKNOWN, EtcdError
+from etcdkit.base.errors import UNKNOWN, EtcdError, Timeout
 from etcdkit.embed.grpc_methods import GrpcApi
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.v3election_pb2 import CampaignRequest
@@ -39,6 +39,23 @@ def test_the_second_gets_it_when_the_first_unlocks(tmp_path: Path) -> None:
             await api.local.unary(UNLOCK, UnlockRequest(key=first.key).SerializeToString(), FakeCall())
             second = await waiting
             assert second.key != first.key and second.header.revision > first.header.revision
+
+    run(scenario())
+
+
+def test_a_waiter_outlasts_reads_without_a_quorum(tmp_path):
+    async def scenario():
+        async with running_server(tmp_path) as (_, api):
+            ranges = api.methods[b"/etcdserverpb.KV/Range"]
+            serve = ranges.handler
+
+            def time_out_once(call):
+                ranges.handler = serve
+                call.fail(Timeout.code, Timeout.text)
+
+            ranges.handler = time_out_once
+            assert (await lock(api, 0)).key.startswith(b"l/")
+            assert ranges.handler is serve
 
     run(scenario())
 

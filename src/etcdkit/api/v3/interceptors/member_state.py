@@ -108,7 +108,7 @@ class Interceptors:
             call.fail(self._not_capable_code, NotCapable.text)
         elif self._raft.is_learner and not _is_for_learners(path, call):
             call.fail(self._not_capable_code, NotSupportedForLearner.text)
-        elif not self._raft.leader_id and call.metadata(b"hasleader") == b"true":
+        elif self._lacks_required_leader(call):
             call.fail(NoLeader.code, NoLeader.text)
         else:
             handler(call)
@@ -118,7 +118,12 @@ class Interceptors:
             raise NotCapable(code=self._not_capable_code)
         if self._raft.is_learner and not _is_for_learners(path, call):
             raise NotSupportedForLearner(code=self._not_capable_code)
-        return handler(call)  # streams check for a leader themselves, also later
+        if RPC_BY_PATH[path].service in ("Lock", "Election") and self._lacks_required_leader(call):
+            raise NoLeader
+        return handler(call)  # other streams check for a leader themselves, also later
+
+    def _lacks_required_leader(self, call: Call) -> bool:
+        return not self._raft.leader_id and call.metadata(b"hasleader") == b"true"
 
 
 def _refuse(call: Call) -> None:
