@@ -168,13 +168,18 @@ class Maintenance:
 
         The file's size is known before the first blob, so `remaining_bytes` is always right.
         """
-        if self._alarms.is_raised(rpc_pb2.CORRUPT):
-            raise Corrupt
+        self._refuse_if_corrupt()
         if self._schedule.is_full(Task.CLIENT_SNAPSHOT):
             log_warn(self._log, "a snapshot download waits for earlier ones; check whether their clients are paused")
         async with self._run(Task.CLIENT_SNAPSHOT, "snapshot"), aclosing(self._export()) as responses:
+            self._refuse_if_corrupt()  # the alarm may have come during the wait
             async for response in responses:
                 yield response
+
+    def _refuse_if_corrupt(self) -> None:
+        """Only the member that an alarm names refuses: the operator needs copies of the others before a repair."""
+        if any(alarm.memberID == self._member_id for alarm in self._alarms.list_alarms(rpc_pb2.CORRUPT)):
+            raise Corrupt
 
     def check_stalled_snapshot(self) -> None:
         """Raise EtcdError if a download that is not read must give its disk space back."""

@@ -36,8 +36,8 @@ from tests.unit.embed.running_server import config_of
 from tests.unit.event_loop import run, until
 
 
-async def raise_alarm(api: Api, alarm: int) -> AlarmResponse:
-    request = AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=7, alarm=alarm)  # type: ignore[arg-type]
+async def raise_alarm(api: Api, alarm: int, member_id: int = 7) -> AlarmResponse:
+    request = AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=member_id, alarm=alarm)  # type: ignore[arg-type]
     return await api.ask(api.maintenance.alarm, request, AlarmResponse)
 
 
@@ -234,7 +234,7 @@ def test_a_download_whose_client_has_gone_is_given_up_and_leaves_no_file(tmp_pat
 def test_a_corrupt_store_is_not_handed_out(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_api(tmp_path) as api:
-            await raise_alarm(api, CORRUPT)
+            await raise_alarm(api, CORRUPT, api.server.member_id)
             call = FakeCall()
             api.maintenance.snapshot(call).on_message(b"")
             await until(lambda: call.status is not None)
