@@ -167,12 +167,14 @@ class Etcd:
         if config.initial_election_tick_advance:
             server.be_elected_soon()
             server.tasks.start(shorten_first_election(server))
-        await server.publish(config.advertise_client_urls)
-        if not server.recovered.is_new:
-            warn_of_other_members(config, server.membership.get_members(), log)
-        warn_of_open_v2(server, config)
-        await self._self_repair.before_serving(server)
-        await self._listeners.listen_to_clients()
+        with services.starting():
+            await self._listeners.listen_to_monitors()  # a liveness probe would kill a member that waits in silence
+            await server.publish(config.advertise_client_urls)
+            if not server.recovered.is_new:
+                warn_of_other_members(config, server.membership.get_members(), log)
+            warn_of_open_v2(server, config)
+            await self._self_repair.before_serving(server)
+            await self._listeners.listen_to_clients()
         server.tasks.start(watch_installation(server.metrics, log))
         if config.auto_join:
             from etcdkit.embed.auto_join.start import become_voter, warn_of_unlisted

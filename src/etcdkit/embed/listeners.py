@@ -80,8 +80,16 @@ class Listeners:
             raise
 
     @property
+    def _of_clients(self) -> list[Listener]:
+        return self._all[: len(self._config.listen_client_urls) + len(self._config.listen_client_http_urls)]
+
+    @property
+    def _of_monitors(self) -> list[Listener]:
+        return self._all[len(self._of_clients) + len(self._of_peers) :]
+
+    @property
     def _of_peers(self) -> list[Listener]:
-        first = len(self._config.listen_client_urls) + len(self._config.listen_client_http_urls)
+        first = len(self._of_clients)
         return self._all[first : first + len(self._config.listen_peer_urls)]
 
     def _add(self, texts: Sequence[str], *, may_share: bool) -> None:
@@ -126,30 +134,38 @@ class Listeners:
             await listener.start()
             log_info(self._log, "serving peer traffic", address=parse_url(url).address)
 
+    async def listen_to_monitors(self) -> None:
+        for listener in self._of_monitors:
+            await listener.start()
+
     @asynccontextmanager
     async def serving_peers_early(self, http1: ProtocolServer, tls: MemberTls) -> AsyncIterator[None]:
-        """Serve the peer ports before the member has a server. The caller closes the connections of `http1`."""
-        config = self._config
+        """Serve the peer and metrics ports before there is a server. The caller closes the connections of `http1`."""
+        from etcdkit.embed.waiting_health import build_waiting_server  # a usual start needs no HTTP/1.1
+
+        health = build_waiting_server(self._log, self._loop)
+        make_mux = functools.partial(Mux, loop=self._loop, http2=None)
         muxes = [
-            Mux(loop=self._loop, http2=None, http1=http1, tls=tls.peer_server(url)) for url in config.listen_peer_urls
+            *(make_mux(http1=http1, tls=tls.peer_server(url)) for url in self._config.listen_peer_urls),
+            *(make_mux(http1=health, tls=tls.metrics_server(url)) for url in self._config.listen_metrics_urls),
         ]
-        first = len(config.listen_client_urls) + len(config.listen_client_http_urls)
-        self._muxes[first : first + len(muxes)] = muxes
+        self._muxes[len(self._of_clients) :] = muxes
+        listeners = self._of_peers + self._of_monitors
         try:
-            for listener in self._of_peers:
+            for listener in listeners:
                 await listener.start()
             yield
         finally:
-            for listener in self._of_peers:
+            for listener in listeners:
                 listener.pause()
             for mux in muxes:
                 mux.close()
+            health.abort()
 
     async def listen_to_clients(self) -> None:
-        config, of_peers = self._config, self._of_peers
-        for listener in self._all:
-            if listener not in of_peers:
-                await listener.start()
+        config = self._config
+        for listener in self._of_clients:
+            await listener.start()
         log_info(self._log, "ready to serve client requests")
         for url in (*config.listen_client_urls, *config.listen_client_http_urls):
             if parse_url(url).is_secure:
@@ -160,7 +176,7 @@ class Listeners:
 
     def close_to_clients(self) -> None:
         """Refuse new client connections. Those that are established already will be served."""
-        for listener in self._all[: len(self._config.listen_client_urls) + len(self._config.listen_client_http_urls)]:
+        for listener in self._of_clients:
             listener.drain()
 
     def close(self) -> None:

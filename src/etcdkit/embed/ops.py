@@ -22,8 +22,13 @@ class ServerOps:
     """The operations view of one server."""
 
     def __init__(
-        self, server: Server, traffic: Traffic | None = None, is_serving: Callable[[], bool] = lambda: True
+        self,
+        server: Server,
+        traffic: Traffic | None = None,
+        is_serving: Callable[[], bool] = lambda: True,
+        is_starting: Callable[[], bool] = lambda: False,
     ) -> None:
+        self.is_starting = is_starting
         self._is_serving = is_serving
         self._traffic = traffic
         self._server = server

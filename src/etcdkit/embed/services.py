@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.api.v2.leader_since import LeaderSince
@@ -203,6 +204,13 @@ class Services:
         """The member has failed: answer nothing more, because the state in memory may not be on disk."""
         self._api.shut()
         self._grpc.end_calls(Stopped.text)
+
+    @contextmanager
+    def starting(self) -> Iterator[None]:
+        """Let /readyz and /health fail until the block has succeeded."""
+        self._api.health.is_starting = True
+        yield
+        self._api.health.is_starting = False
 
     # -- shutdown; implements `drain.Drainable`
 

@@ -41,7 +41,7 @@ class Web:
         leader_since: LeaderSince,
         body_bytes_max: int,
     ) -> None:
-        ops = ServerOps(server, api.traffic, api.health.is_serving)
+        ops = ServerOps(server, api.traffic, api.health.is_serving, lambda: api.health.is_starting)
         v2 = build_v2_api(server, config, leader_since, api.traffic)
         self._peer_channels = make_peer_channels(tls, server.log)
         middleware = _build_client_app(server, config, api, ops, v2.routes)

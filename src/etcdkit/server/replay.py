@@ -14,8 +14,9 @@ That takes many turns, and can outlast an election. Meanwhile the store is ahead
     v2 keys                       no SYNC is proposed
     cluster version               is not decided or changed
     hashes, corruption checks     go on: they read only the store, which is whole at its own index
-    client and metrics ports      closed, so no v2 read and no probe is answered: they open once the member has
-                                  published itself, which it does after the replay
+    client ports                  closed, so no v2 read is answered: they open once the member has published itself,
+                                  which it does after the replay
+    metrics ports                 report that the member is alive, but not ready
     peer port: /members           waits
                /version           has the member's own version; that of the cluster is "not_decided"
                gRPC               is refused: "not capable"

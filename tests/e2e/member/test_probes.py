@@ -6,11 +6,14 @@ import http.client
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
+from tests.e2e.repairs import WAITING, break_store, put_keys, start_cluster, start_until
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import start_reference_etcd
+from tests.reference import free_port, start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 
 READY: Final = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n"
@@ -79,3 +82,28 @@ def test_one_without_a_vote_is_not_ready(tmp_path: Path) -> None:
         status, report = get(learner.endpoint, "/readyz")
         assert status == 503 and "[-]non_learner failed: not supported for learner\n" in report
         assert get(cluster.members[0].endpoint, "/readyz") == (200, "ok\n")
+
+
+@pytest.mark.parametrize("awaited", ["a quorum", "a donor"])
+def test_one_that_waits_at_its_start_lives_and_is_not_ready(tmp_path, awaited):
+    monitored = f"127.0.0.1:{free_port()}"
+    with start_cluster(tmp_path) as cluster:
+        member, *others = cluster.members
+        put_keys(cluster, member, "old")
+        for each in cluster.members:
+            each.stop()
+        member.flags = [*member.flags, f"--listen-metrics-urls=http://{monitored}"]
+        if awaited == "a donor":
+            break_store(member)
+        start_until(member, WAITING if awaited == "a donor" else "serving peer traffic")
+
+        assert get(monitored, "/livez") == (200, "ok\n")
+        assert get(monitored, "/health?serializable=true")[0] == 200
+        assert "\netcd_server_has_leader 0\n" in get(monitored, "/metrics")[1]
+        for path in ("/health", "/readyz", "/readyz?exclude=linearizable_read"):
+            assert get(monitored, path)[0] == 503, path
+
+        for each in others:
+            each.start(wait=False)
+        wait_ok(monitored, "/readyz")
+        assert get(member.endpoint, "/livez")[0] == 200

@@ -95,8 +95,10 @@ def test_peers_are_served_before_the_clients(tmp_path: Path) -> None:
         await listeners.listen_to_peers()
         assert await peers == b""
         assert not clients.done() and not metrics.done()
+        await listeners.listen_to_monitors()
+        assert await metrics == b"" and not clients.done()
         await listeners.listen_to_clients()
-        assert await clients == await metrics == b""
+        assert await clients == b""
         for _, writer in connections:
             writer.close()
         listeners.close()

@@ -10,6 +10,7 @@ import pytest
 from etcdkit.base.errors import NotCapable
 from etcdkit.base.invariant import InvariantError
 from etcdkit.embed.grpc_methods import build_grpc_api
+from etcdkit.embed.ops import ServerOps
 from etcdkit.embed.peer_api import build_peer_api
 from etcdkit.pb.rpc_pb2 import LeaseGrantRequest, PutRequest
 from etcdkit.server.requests.listener import ApiListener
@@ -105,6 +106,16 @@ def test_an_export_refuses_parts_of_different_indexes(tmp_path):
         async with replaying(tmp_path) as (member, _):
             with pytest.raises(InvariantError, match=f"store of index {last_index}, and the rest of index {HELD_AT}"):
                 Leader(member).sender._describe_state()
+
+    run(scenario())
+
+
+def test_the_member_is_alive_and_has_metrics(tmp_path):
+    async def scenario():
+        await write_log(tmp_path)
+        async with replaying(tmp_path) as (member, _):
+            await ServerOps(member).check_read(serializable=True)
+            assert b"\netcd_server_proposals_applied_total %d\n" % HELD_AT in ServerOps(member).metrics_text()
 
     run(scenario())
 

@@ -23,7 +23,7 @@ from etcdkit.api.ops.health import HealthEndpoint
 from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.ops.probes import LIVEZ_CHECKS, READYZ_CHECKS, ProbeEndpoint
 from etcdkit.api.ops.responses import json_response, not_found, only_get, version_body
-from etcdkit.api.ops.source import OpsSource
+from etcdkit.api.ops.source import HealthSource, OpsSource
 from etcdkit.server.metrics.text_format import CONTENT_TYPE
 
 # Every method reaches the endpoint, because the endpoint refuses with Go's text.
@@ -46,7 +46,7 @@ def build_ops_app(
     )
 
 
-def build_metrics_app(source: OpsSource, log: logging.Logger) -> ASGIApp:
+def build_metrics_app(source: HealthSource, log: logging.Logger) -> ASGIApp:
     return application(health_routes(source, log))
 
 
@@ -59,9 +59,9 @@ def ops_routes(source: OpsSource, log: logging.Logger) -> list[BaseRoute]:
     ]
 
 
-def health_routes(source: OpsSource, log: logging.Logger) -> list[BaseRoute]:
+def health_routes(source: HealthSource, log: logging.Logger) -> list[BaseRoute]:
     routes: list[BaseRoute] = [
-        Route("/metrics", _PlainEndpoints(source).metrics, methods=ANY_METHOD),
+        Route("/metrics", _MetricsEndpoint(source).handle, methods=ANY_METHOD),
         Route("/health", HealthEndpoint(source, log).handle, methods=ANY_METHOD),
     ]
     for kind, checks in (("livez", LIVEZ_CHECKS), ("readyz", READYZ_CHECKS)):
@@ -96,7 +96,12 @@ class _PlainEndpoints:
             return refusal
         return json_response(debug_vars_body(self._source), content_type="application/json; charset=utf-8")
 
-    async def metrics(self, request: Request) -> Response:
+
+class _MetricsEndpoint:
+    def __init__(self, source: HealthSource) -> None:
+        self._source = source
+
+    async def handle(self, request: Request) -> Response:
         """Answer every method, as etcd does."""
         body = self._source.metrics_text()
         headers = {"Content-Type": CONTENT_TYPE}

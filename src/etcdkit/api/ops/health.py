@@ -16,7 +16,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from etcdkit.api.ops.responses import METHOD_NOT_ALLOWED_TEXT, error_response
-from etcdkit.api.ops.source import OpsSource
+from etcdkit.api.ops.source import STARTING_TEXT, HealthSource
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import NO_MEMBER, format_id
 from etcdkit.base.log import log_debug, log_warn
@@ -25,7 +25,7 @@ KNOWN_ALARMS = ("NOSPACE", "CORRUPT")
 
 
 class HealthEndpoint:
-    def __init__(self, source: OpsSource, log: logging.Logger) -> None:
+    def __init__(self, source: HealthSource, log: logging.Logger) -> None:
         self._source = source
         self._log = log
 
@@ -57,6 +57,8 @@ class HealthEndpoint:
         if not is_serializable and self._source.leader_id() == NO_MEMBER:
             log_warn(self._log, "serving /health false; no leader", leader=format_id(NO_MEMBER))
             return "RAFT NO LEADER"
+        if not is_serializable and self._source.is_starting():
+            return f"RANGE ERROR:{STARTING_TEXT}"
         try:
             await self._source.check_read(serializable=is_serializable)
         except EtcdError as error:

@@ -5,8 +5,8 @@
     GET /readyz?exclude=name        without that check (may be repeated; unknown names are logged and ignored)
     GET /readyz/linearizable_read   that check alone
 
-A member is alive if it can read its own data. It is ready if it can also read linearizably, is not a learner, and there
-is no CORRUPT alarm.
+A member is alive if it can read its own data. It is ready if it also serves clients, can read linearizably, is not a
+learner, and there is no CORRUPT alarm.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from etcdkit.api.ops.responses import error_response, only_get, text_response
-from etcdkit.api.ops.source import OpsSource
+from etcdkit.api.ops.source import STARTING_TEXT, HealthSource
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import log_debug, log_error, log_warn
 
@@ -35,7 +35,7 @@ READYZ_CHECKS: Final = (DATA_CORRUPTION, SERIALIZABLE_READ, LINEARIZABLE_READ, N
 class ProbeEndpoint:
     """One of the two endpoints, or one check of it."""
 
-    def __init__(self, source: OpsSource, log: logging.Logger, *, kind: str, checks: tuple[str, ...]) -> None:
+    def __init__(self, source: HealthSource, log: logging.Logger, *, kind: str, checks: tuple[str, ...]) -> None:
         self._source = source
         self._log = log
         self._kind = kind
@@ -79,6 +79,8 @@ class ProbeEndpoint:
             return "alarm activated: CORRUPT" if is_corrupt else ""
         if name == NON_LEARNER:
             return "not supported for learner" if self._source.is_learner() else ""
+        if self._kind == "readyz" and self._source.is_starting():
+            return STARTING_TEXT
         try:
             await self._source.check_read(serializable=name == SERIALIZABLE_READ)
         except EtcdError as error:

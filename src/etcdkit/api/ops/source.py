@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple, Protocol
+from typing import Final, NamedTuple, Protocol
 
 from etcdkit.server.metrics.source import HealthCounts
+
+STARTING_TEXT: Final = "the member is starting, and does not serve clients yet"
 
 
 class RaisedAlarm(NamedTuple):
@@ -13,15 +15,15 @@ class RaisedAlarm(NamedTuple):
     name: str  # NOSPACE, CORRUPT
 
 
-class OpsSource(Protocol):
-    """A running member, as /health and the other endpoints see it. Only `check_read` waits."""
+class HealthSource(Protocol):
+    """A member, as its health checks and /metrics see it. Only `check_read` waits."""
 
     @property
     def health(self) -> HealthCounts:
         """The counters of failed and successful health checks; /metrics shows them."""
 
-    def versions(self) -> Mapping[str, str]:
-        """Return the content of /version."""
+    def is_starting(self) -> bool:
+        """Return whether the client ports have yet to open."""
 
     def alarms(self) -> Sequence[RaisedAlarm]: ...
 
@@ -34,6 +36,13 @@ class OpsSource(Protocol):
         """Read a key as a client would. Raise EtcdError if that fails; takes at most the request timeout."""
 
     def metrics_text(self) -> bytes: ...
+
+
+class OpsSource(HealthSource, Protocol):
+    """A running member, as all endpoints see it."""
+
+    def versions(self) -> Mapping[str, str]:
+        """Return the content of /version."""
 
     def raft_status(self) -> Mapping[str, object]:
         """Return the raft status for /debug/vars."""

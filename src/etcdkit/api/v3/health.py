@@ -17,6 +17,7 @@ class HealthApi:
 
     def __init__(self) -> None:
         self.status = _Response.SERVING
+        self.is_starting = False  # the metrics ports are open, but not yet the client ports
         self.watchers: set[Call] = set()
         self.check = unary(health_pb2.HealthCheckRequest.FromString, self._check)
         self.list = unary(health_pb2.HealthListRequest.FromString, self._list)

@@ -81,6 +81,9 @@ class FakeMember:
     def leader_id(self) -> int:
         return self.leader
 
+    def is_starting(self) -> bool:
+        return False
+
     def is_learner(self) -> bool:
         return self.learner
 
