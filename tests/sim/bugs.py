@@ -151,6 +151,7 @@ class Eager:
 
     def __init__(self, member: RaftNode) -> None:
         self.applied_index = min(member.committed_index, member.last_index)
+        self.has_snapshot_pending = member.has_snapshot_pending
 
 
 def note_what_waits(self: SnapshotCreator) -> None:

@@ -82,7 +82,7 @@ def open_server(
         config, recovered, backend = open_files(config, log, plan, identity or _identity(config), wake)
     except LogRefused as error:
         raise LogRefused(f"{error}. {rescue_advice(data_dir.path, data_dir.separate_wal)}") from error
-    disk = DiskThread(loop)
+    disk, snapshot_disk = DiskThread(loop), DiskThread(loop)
     environment = Environment(
         loop=loop,
         wall_ns=time.time_ns,
@@ -90,6 +90,7 @@ def open_server(
         waited_for_core=read_waited_seconds,
         random=random.Random(),
         disk=disk,
+        snapshot_disk=snapshot_disk,
         connect=lambda receiver: _connect(config, loop, recovered, receiver, data_dir, tls, log),
         fetch=fetch if tls is None else tls.fetch,
         log=log,
@@ -98,6 +99,7 @@ def open_server(
         server = Server(environment, config, recovered, backend, _make_compactor(config, loop.time()))
     except BaseException:
         disk.close()
+        snapshot_disk.close()
         recovered.wal.close()
         backend.close()
         raise

@@ -451,6 +451,7 @@ class Server:
         """Sync everything to disk and close the files."""
         self.passwords.close()
         self.environment.disk.close()
+        self.environment.snapshot_disk.close()
         self.snapshots.close()
         wal = self.recovered.wal
         try:
@@ -534,7 +535,7 @@ class Server:
         with isolated("the check of heartbeats"):
             self.heartbeat_delay.tick(self.environment.loop.time())
         # The export writes a copy of the store to our disk. The follower writes two, and may use the same disk.
-        self.raft_loop.expect_disk_stalls(self.snapshots.is_copying())
+        self.raft_loop.expect_disk_stalls(self.snapshots.is_copying() or self.snapshots.is_busy)
         self.raft_loop.tick()
         self.cluster.leader_placement.tick()
 

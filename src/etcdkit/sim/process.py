@@ -79,6 +79,8 @@ class SimulatedProcess:
             context.schedule, rate=1.0 + skew * (2 * rng.random() - 1), on_killed=lambda: on_exit(self)
         )
         self.disk_queue = DiskQueue(self.loop, self._sync_seconds, is_busy=context.settings.is_disk_busy)
+        # A `.snap` file takes two syncs: its own, and that of its folder.
+        self.snapshot_queue = DiskQueue(self.loop, lambda: self._sync_seconds() + self._sync_seconds(), is_busy=False)
         self.loop.enter(self._open)
         self.watches = WatchStreams(self.server, self.loop, random.Random(rng.random()), context.on_watch)
 
@@ -103,6 +105,7 @@ class SimulatedProcess:
             stopwatch=lambda: self.wal.spent_seconds + self.server.applier.spent_seconds,
             random=random.Random(self._rng.random()),
             disk=as_any(self.disk_queue),
+            snapshot_disk=as_any(self.snapshot_queue),
             connect=self._connect,
             fetch=partial(context.http.fetch, self.member_id, self.loop),
             log=SILENT_LOG,
@@ -232,9 +235,10 @@ class SimulatedProcess:
         return seconds
 
     def hang(self, seconds: float, *, with_store: bool) -> None:
-        """Let the WAL's disk finish nothing for `seconds`; `with_store`: the store's disk, too."""
+        """Let the WAL's disk finish nothing for `seconds`; `with_store`: that of the store and `.snap` files, too."""
         self.disk_queue.hang(seconds)
         if with_store:
+            self.snapshot_queue.hang(seconds)
             self.backend.hang_until(self.loop.time() + seconds)
 
     # -- clients

@@ -141,5 +141,5 @@ class VirtualSnapshotter:
         for known in [known for known in self._disk.received if known < index]:
             del self._disk.received[known]
 
-    def purge(self, count: int) -> None:
+    def purge(self, count: int, *, recorded_index: int) -> None:
         """Files that are not needed cost nothing here."""

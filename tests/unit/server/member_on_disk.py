@@ -185,6 +185,7 @@ def make_member(
         stopwatch=stopwatch,
         random=random.Random(1),
         disk=DiskThread(loop),
+        snapshot_disk=DiskThread(loop),
         connect=lambda receiver: network_type(
             loop=loop,
             identity=peer_identity,

@@ -6,6 +6,9 @@
 This order is safe if the member crashes. After a WAL record without its file, the member could not start. With a
 backend older than the snapshot, the entries between them would be lost. A file without its WAL record is ignored.
 
+The file is saved on a thread of its own. On that of the WAL, its syncs would make a slow disk look frozen. So the log
+goes on between the file and its record: a leader's snapshot may arrive, and old files may be purged.
+
 An upgrade or a downgrade of the cluster is followed by a snapshot: after a downgrade, Go's etcd stops if it replays the
 higher version. The log in memory is cut, too: a new member stops if it is sent that version, and Go's 3.6 if it is sent
 a v2 request.
@@ -69,6 +72,7 @@ class SnapshotCreator:
         raft: RaftNode,
         log_compactor: LogCompactor,
         disk: DiskJobs,
+        snapshot_disk: DiskJobs,
         on_failure: Callable[[BaseException], None],
         log: logging.Logger,
         schedule: Callable[[], None],
@@ -78,6 +82,7 @@ class SnapshotCreator:
         self._max_wals = max_wals
         self._max_snapshots = max_snapshots
         self._last_index = last_index  # of the newest snapshot that was begun
+        self._recorded_index = last_index  # of the snapshot from which a restart would begin
         self._last_bytes = 0  # the applied bytes at that snapshot
         self._is_for_bytes_only = False
         self._backend = backend
@@ -91,11 +96,13 @@ class SnapshotCreator:
         self._raft = raft
         self._log_compactor = log_compactor
         self._disk = disk
+        self._snapshot_disk = snapshot_disk
         self._schedule = schedule
         self._on_failure = on_failure
         self._log = log
         self._moment: Moment | None = None  # the save of the v2 store for the waiting snapshot
         self._waiting: Snapshot | None = None  # waits for its data, then for the backend
+        self._saved: Snapshot | None = None  # has its file, and gets its WAL record in the next turn
         self.is_busy = False  # a snapshot was begun and is not on disk yet
         self.is_wanted = False  # the next snapshot does not wait for `snapshot_count`
 
@@ -143,7 +150,10 @@ class SnapshotCreator:
         self._backend.commit_soon()
 
     def poll(self) -> None:
-        """Encode the next step of the waiting snapshot; write it once the backend is on disk up to its index."""
+        """Take the next step of the snapshot in progress, if it can go on."""
+        if self._saved is not None:
+            saved, self._saved = self._saved, None
+            self._record(saved)
         snapshot = self._waiting
         if snapshot is None:
             return
@@ -156,13 +166,28 @@ class SnapshotCreator:
             self._backend.commit_soon()
             return
         self._waiting = None
-        # The records are encoded here, on the event loop, in log order; the disk thread writes them after the file. A
-        # restart ignores a snapshot that the WAL does not show as committed, so the commit index is written now, too.
+        self._save(snapshot)
+
+    def _save(self, snapshot: Snapshot) -> None:
+        def done(error: BaseException | None) -> None:
+            if error is not None:
+                self._on_failure(error)
+                return
+            self._saved = snapshot
+            self._schedule()
+
+        self._snapshot_disk.submit(lambda: self._snapshotter.save(snapshot), done)
+
+    def _record(self, snapshot: Snapshot) -> None:
+        if self._raft.has_snapshot_pending or snapshot.index < self._recorded_index:
+            self.is_busy = False  # a leader's snapshot is newer, and its record must stay the last one
+            return
+        # The records are encoded here, on the event loop, in log order; the disk thread writes them.
+        # A restart ignores a snapshot that the WAL does not show as committed, so the commit index is written, too.
         commit = self._wal.encode_commit(self._raft.applied_index)
         record = self._wal.encode_snapshot(WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state))
 
         def write() -> None:
-            self._snapshotter.save(snapshot)
             if commit is not None:
                 self._wal.persist(commit)
             self._wal.persist(record)
@@ -178,6 +203,7 @@ class SnapshotCreator:
     def restored(self, index: int) -> None:
         """A snapshot from the leader replaced the state. Drop a waiting one of our own, which is older."""
         self._last_index = max(self._last_index, index)
+        self._recorded_index = index
         self._last_bytes = self._log_compactor.total_bytes
         self.is_wanted = False
         if self._waiting is not None:
@@ -186,12 +212,13 @@ class SnapshotCreator:
 
     def purge(self) -> None:
         """Remove the oldest files beyond --max-wals and --max-snapshots; 0 keeps all."""
+        recorded_index = self._recorded_index
 
         def remove() -> None:
             if self._max_wals:
                 self._wal.purge(self._max_wals)
             if self._max_snapshots:
-                self._snapshotter.purge(self._max_snapshots)
+                self._snapshotter.purge(self._max_snapshots, recorded_index=recorded_index)
 
         self._disk.submit(remove, self._after_purge)
 
@@ -206,6 +233,7 @@ class SnapshotCreator:
             self._on_failure(error)
             return
         self.is_busy = False
+        self._recorded_index = max(self._recorded_index, snapshot.index)
         log_info(self._log, "saved snapshot", snapshot_index=snapshot.index)
         if self._is_for_bytes_only:  # the log in memory has its own limit in bytes, which spares slow followers
             return

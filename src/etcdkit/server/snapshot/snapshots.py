@@ -141,7 +141,7 @@ class Snapshots:
         self._log_compactor.recheck_spilled()
 
     def close(self) -> None:
-        """Call it after the disk thread has ended."""
+        """Call it after the disk threads have ended."""
         self._spill.close()
 
     # -- called by the raft loop
@@ -188,6 +188,7 @@ def _make_creator(
         raft=raft,
         log_compactor=log_compactor,
         disk=environment.disk,
+        snapshot_disk=environment.snapshot_disk,
         schedule=raft_loop.schedule,
         on_failure=raft_loop.fail,
         log=environment.log,

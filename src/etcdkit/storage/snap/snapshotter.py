@@ -90,13 +90,21 @@ class Snapshotter:
         """Return the names of the `.snap` files, newest first."""
         return sorted((name for name in self._list() if _SNAP_NAME.fullmatch(name)), reverse=True)
 
-    def purge(self, keep_max: int) -> list[str]:
-        """Remove the oldest `.snap` and `.snap.db` files while there are more than `keep_max` of each."""
+    def purge(self, keep_max: int, *, recorded_index: int) -> list[str]:
+        """Remove the oldest `.snap` and `.snap.db` files while there are more than `keep_max` of each.
+
+        `.snap` files after `recorded_index` do not count: without a WAL record, they cannot replace an older one.
+        """
+
+        def counts(name: str) -> bool:
+            term_and_index = parse_snap_name(name)
+            return term_and_index is None or term_and_index[1] <= recorded_index
+
         if keep_max < 1:
             raise InvariantError(f"snap: {keep_max} snapshots to keep")
         return [
             *files.purge_files(self.directory, SNAP_DB_SUFFIX, keep_max),
-            *files.purge_files(self.directory, SNAP_SUFFIX, keep_max),
+            *files.purge_files(self.directory, SNAP_SUFFIX, keep_max, counts),
         ]
 
     def db_file_path(self, index: int) -> str:

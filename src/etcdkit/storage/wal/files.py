@@ -13,7 +13,7 @@ import contextlib
 import errno
 import fcntl
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from etcdkit.base import files as base_files
 from etcdkit.base import system
@@ -134,13 +134,15 @@ def remove_if_exists(path: str) -> bool:
     return True
 
 
-def purge_files(directory: str, suffix: str, keep_max: int) -> list[str]:
+def purge_files(
+    directory: str, suffix: str, keep_max: int, counts: Callable[[str], bool] = lambda name: True
+) -> list[str]:
     """Remove the oldest files that end in `suffix` while there are more than `keep_max`; return their names.
 
     Stop at the first locked file: it is still needed, and so are all newer ones. Names sort by age.
     """
     with storage_errors(f"cannot purge {directory}"):
-        names = sorted(name for name in os.listdir(directory) if name.endswith(suffix))
+        names = sorted(name for name in os.listdir(directory) if name.endswith(suffix) and counts(name))
         removed: list[str] = []
         for name in names[: max(0, len(names) - keep_max)]:
             path = os.path.join(directory, name)

@@ -14,7 +14,7 @@ SNAPSHOT_COUNT = 10
 
 
 class SnapshotFixture:
-    """`steps` lists what happened on disk; `on_step` is called at each of them, on the disk thread."""
+    """`steps` lists what happened on disk; `on_step` is called at each of them, on a disk thread."""
 
     def __init__(self, member: MemberOnDisk, recorder: LoopRecorder) -> None:
         self.member = member
@@ -46,7 +46,7 @@ class SnapshotFixture:
         def is_done() -> bool:
             member.backend.poll(member.loop.time())
             self.creator.poll()
-            return self.creator._waiting is None and member.disk.is_idle
+            return not self.creator.is_busy and member.disk.is_idle
 
         await until(is_done)
 

@@ -273,3 +273,32 @@ def test_zero_keeps_all_files(tmp_path: Path) -> None:
             assert len(fixture.snap_indexes()) == 3
 
     run(scenario())
+
+
+def test_a_file_without_its_record_does_not_push_out_the_recorded_one(tmp_path):
+    async def purge(fixture):
+        fixture.creator.purge()
+        await until(lambda: fixture.member.disk.is_idle)
+        return fixture.snap_indexes()
+
+    async def scenario():
+        async with open_fixture(tmp_path / "live", max_snapshots=1) as fixture:
+            await fixture.member.elect()
+            await fixture.member.put(SNAPSHOT_COUNT)
+            old = await fixture.take_snapshot()
+            await fixture.member.put(SNAPSHOT_COUNT + 1)
+            new = fixture.member.raft.applied_index
+            fixture.consider()
+            fixture.member.backend.flush()
+            fixture.creator.poll()
+            await until(lambda: new in fixture.snap_indexes())
+
+            assert await purge(fixture) == [old, new]
+            copy_files(tmp_path / "live", tmp_path / "crashed")
+            await fixture.finish()
+            assert await purge(fixture) == [new]
+
+        async with open_fixture(tmp_path / "crashed", max_snapshots=1) as fixture:
+            assert await purge(fixture) == [old, new]
+
+    run(scenario())

@@ -92,14 +92,14 @@ def test_the_newest_are_kept(tmp_path: Path) -> None:
         snapshotter.save(snapshot(index))
         Path(snapshotter.db_file_path(index)).touch()
     (tmp_path / "db").touch()
-    removed = snapshotter.purge(2)
+    removed = snapshotter.purge(2, recorded_index=5)
     assert sorted(removed) == sorted(
         [snap_file_name(term=1, index=i) for i in (1, 2, 3)] + [snap_db_file_name(i) for i in (1, 2, 3)]
     )
     assert snapshotter.list_names() == [snap_file_name(term=1, index=i) for i in (5, 4)]
     assert (tmp_path / "db").exists()
     with pytest.raises(InvariantError):
-        snapshotter.purge(0)
+        snapshotter.purge(0, recorded_index=5)
 
 
 def test_received_databases_older_than_the_snapshot_go(tmp_path: Path) -> None:
