@@ -44,7 +44,7 @@ from etcdkit.embed.installation_watch import watch_installation
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.member_files import warn_of_other_members
 from etcdkit.embed.memory_lock import lock_memory
-from etcdkit.embed.open_server import open_server
+from etcdkit.embed.open_server import DIAL_SECONDS_BASE, open_server
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.self_repair.start import SelfRepair
 from etcdkit.embed.services import Services
@@ -208,7 +208,9 @@ class Etcd:
 
             raise SecondCluster(tickets.former_cluster)
         # With upstream's timeouts, unlike `tls.fetch`: the other founders may not answer yet.
-        identity = await decide_identity(self.config, self._log, partial(fetch, tls=tls.client_of_peers))
+        dial_seconds = DIAL_SECONDS_BASE + self.config.election_timeout_seconds
+        ask = partial(fetch, tls=tls.client_of_peers, dial_seconds=dial_seconds)
+        identity = await decide_identity(self.config, self._log, ask)
         return replace(identity, joined_version=tickets.version, cluster_id=tickets.cluster_id)
 
     def _watch_over_callbacks(self, raft_loop: RaftLoop) -> None:

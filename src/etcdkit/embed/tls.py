@@ -76,6 +76,7 @@ class MemberTls:
         body: bytes = b"",
         headers: Mapping[str, str] | None = None,
         timeout_seconds: float | None,
+        dial_seconds: float | None = None,
         body_bytes_max: int = BODY_BYTES_MAX,
     ) -> HttpAnswer:
         """Ask another member. Raise OSError.
@@ -91,6 +92,7 @@ class MemberTls:
             body=body,
             headers=headers,
             timeout_seconds=timeout_seconds,
+            dial_seconds=dial_seconds,
             body_bytes_max=body_bytes_max,
             tls=self.client_of_peers,
             idle=self._idle,

@@ -46,6 +46,7 @@ class HttpNetwork:
         body: bytes = b"",
         headers: Mapping[str, str] | None = None,
         timeout_seconds: float,
+        dial_seconds: float | None = None,  # unused: there are no connections here
         body_bytes_max: int,
     ) -> HttpAnswer:
         """Return the answer of the member at `url`. Raise OSError."""

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from itertools import zip_longest
 from typing import Any, TypeVar
 
 from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
+from etcdkit.transport.grpc.aio_race import AsyncRace
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 ResultT = TypeVar("ResultT")
@@ -17,18 +20,51 @@ ResultT = TypeVar("ResultT")
 async def connect_tcp(
     factory: Callable[[], ProtocolT], host: str, port: int, local_address: tuple[str, int] | None = None
 ) -> tuple[asyncio.Transport, ProtocolT]:
-    """Connect to the first address of `host` that accepts. Raise OSError; ValueError for a name such as a..b."""
+    """Connect to the address of `host` that accepts first. Raise OSError; ValueError for a name such as a..b."""
     loop = asyncio.get_running_loop()
     addresses = await find_addresses(host)
+    if len(addresses) == 1:
+        return await loop.create_connection(factory, addresses[0], port, local_addr=local_address)
     if local_address is not None:  # the error of an address of the other family says nothing about the peer
-        addresses = sorted(addresses, key=lambda address: (":" in address) != (":" in local_address[0]))
-    errors: list[OSError] = []
-    for address in addresses:
-        try:
-            return await loop.create_connection(factory, address, port, local_addr=local_address)
-        except OSError as error:
-            errors.append(error)
-    raise errors[0]
+        addresses = sorted(addresses, key=lambda address: _family_of(address) != _family_of(local_address[0]))
+    # Bare sockets race, because a protocol must see only one connection.
+    sock = await _race_sockets(_alternate_families(addresses), port, local_address)
+    return await loop.create_connection(factory, sock=sock)
+
+
+async def _race_sockets(addresses: list[str], port: int, local_address: tuple[str, int] | None) -> socket.socket:
+    """Return the socket that connects first. If none does, raise the error of the first address."""
+    sockets: dict[str, socket.socket] = {}
+
+    async def attempt(address: str) -> None:
+        # asyncio turns off Nagle's algorithm only if the socket names its protocol.
+        sock = sockets[address] = socket.socket(_family_of(address), socket.SOCK_STREAM, socket.IPPROTO_TCP)
+        sock.setblocking(False)
+        if local_address is not None:
+            sock.bind(local_address)
+        await asyncio.get_running_loop().sock_connect(sock, (address, port))
+
+    race = AsyncRace(attempt)
+    try:
+        winner = await race.run(addresses)
+        if winner is None:
+            raise race.failures[addresses[0]]
+        return sockets.pop(winner)
+    finally:
+        for sock in sockets.values():
+            sock.close()
+
+
+def _alternate_families(addresses: list[str]) -> list[str]:
+    """Return IPv6 and IPv4 addresses in turn: a firewall often drops all of one family (RFC 8305, section 4)."""
+    preferred = [address for address in addresses if _family_of(address) == _family_of(addresses[0])]
+    others = [address for address in addresses if address not in preferred]
+    return [address for pair in zip_longest(preferred, others) for address in pair if address is not None]
+
+
+def _family_of(address: str) -> socket.AddressFamily:
+    """Return the family of a result of `find_addresses`, where a name stands for a link-local IPv6 address."""
+    return socket.AF_INET if is_numeric_host(address) and ":" not in address else socket.AF_INET6
 
 
 async def find_addresses(host: str) -> list[str]:

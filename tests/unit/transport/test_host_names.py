@@ -8,6 +8,7 @@ import threading
 from functools import partial
 
 import pytest
+import uvloop
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import silent_logger
@@ -19,6 +20,7 @@ from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.http1.fetch import connect
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 from tests.patience import PATIENCE_SECONDS
+from tests.unit.transport.dead_address import dropping
 
 
 @pytest.fixture
@@ -91,6 +93,47 @@ def test_each_connection_asks_again_and_tries_all_addresses(monkeypatch, port):
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: answers.pop(0))
     asyncio.run(run())
     assert not answers
+
+
+@pytest.mark.parametrize("run_loop", [asyncio.run, uvloop.run])
+def test_an_address_that_drops_packets_is_overtaken(monkeypatch, port, run_loop):
+    protocols = [asyncio.Protocol()]  # only the winner may take one
+
+    async def run():
+        transport, _ = await asyncio.wait_for(connect_tcp(protocols.pop, "two.test", port), PATIENCE_SECONDS)
+        assert transport.get_extra_info("peername") == ("127.0.0.1", port)
+        assert transport.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
+        transport.close()
+
+    with dropping("127.0.0.2", port):
+        monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: places("127.0.0.2", "127.0.0.1"))
+        run_loop(run())
+
+
+def test_a_slow_address_can_still_win_and_the_losers_are_closed(monkeypatch, port):
+    async def run():
+        loop, sockets, all_started = asyncio.get_running_loop(), [], asyncio.Event()
+        sock_connect = loop.sock_connect
+
+        async def connect_late(sock, address):
+            sockets.append(sock)
+            if len(sockets) == 2:
+                all_started.set()
+                await loop.create_future()
+            await all_started.wait()
+            await sock_connect(sock, address)
+
+        monkeypatch.setattr(loop, "sock_connect", connect_late)
+        transport, _ = await asyncio.wait_for(connect_tcp(asyncio.Protocol, "two.test", port), PATIENCE_SECONDS)
+        assert [sock.fileno() >= 0 for sock in sockets] == [True, False]
+        transport.close()
+
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: places("127.0.0.1", "127.0.0.2"))
+    asyncio.run(run())
+
+
+def test_the_second_attempt_is_of_the_other_family():
+    assert host_names._alternate_families(["::1", "::2", "::3", "127.0.0.1"]) == ["::1", "127.0.0.1", "::2", "::3"]
 
 
 def test_the_error_is_about_an_address_that_the_local_one_can_reach(monkeypatch, port):

@@ -26,6 +26,7 @@ from etcdkit.base.errors import EtcdError, LeaseNotFound, NoLeader, Timeout
 from etcdkit.pb import lease_pb2, rpc_pb2
 from etcdkit.server.leases.batch_format import LEASES_BATCH_PATH, encode_numbers, find_ttls
 from etcdkit.server.membership.leader_view import LeaderView, PeerFetch
+from etcdkit.server.membership.url_race import UrlRace
 
 LEASES_PATH: Final = "/leases"
 LEASES_INTERNAL_PATH: Final = "/leases/internal"
@@ -58,6 +59,7 @@ class LeaseForwarding:
         self._fetch = fetch
         self._clock = clock
         self._timeout_seconds = timeout_seconds
+        self._url_race = UrlRace()
         self._slots = asyncio.Semaphore(REQUESTS_AT_ONCE_MAX)
         self._attempts: list[asyncio.Timeout] = []
         self.leader_takes_batches = True  # assumed of each new leader
@@ -120,19 +122,20 @@ class LeaseForwarding:
             return await self._ask(path, body, read, deadline)
 
     async def _ask(self, path: str, body: bytes, read: Callable[[bytes], T | None], deadline: float) -> T:
+        async def send(url: str) -> T | None:
+            return await self._try(url + path, body, read, max(0.0, deadline - self._clock()))
+
         error: EtcdError = Timeout() if self._view.leader_peer_urls() else NoLeader()
-        while (left := deadline - self._clock()) > 0:
+        while self._clock() < deadline:
             if self._view.is_leader:
                 raise LeaderIsHere
             urls = self._view.leader_peer_urls()
             if urls:
                 error = Timeout()
             async with self.until_interrupted():
-                for url in urls:
-                    result = await self._try(url + path, body, read, max(0.0, left))
-                    if result is not None:
-                        return result
-                    left = deadline - self._clock()
+                result = await self._url_race.ask(urls, send)
+                if result is not None:
+                    return result
                 await asyncio.sleep(RETRY_SECONDS)
         raise error
 

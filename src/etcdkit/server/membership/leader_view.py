@@ -36,6 +36,7 @@ class PeerFetch(Protocol):
         body: bytes = ...,
         headers: dict[str, str] = ...,
         timeout_seconds: float,
+        dial_seconds: float | None = ...,
         body_bytes_max: int,
     ) -> HttpAnswer: ...
 

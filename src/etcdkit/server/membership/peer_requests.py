@@ -4,7 +4,8 @@
     PeerHashes.ask(revision)     [PeerHash, ...]                    GET /members/hashkv of all others, concurrently
     PromotionForwarding(id)      the members afterwards             POST /members/promote/<id> at the leader
 
-If a member has several URLs, they are tried in order until one answers.
+If a member has several URLs, they race for its version. A hash is costly, and a promotion is not idempotent, so for
+these the URLs are tried in order until one answers.
 
 Upstream: etcdserver/cluster_util.go, etcdserver/corrupt.go.
 """
@@ -33,12 +34,15 @@ from etcdkit.base.errors import (
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.server.membership.leader_view import LeaderView, PeerFetch
+from etcdkit.server.membership.url_race import UrlRace
 from etcdkit.state.members import Member
 
 # Versions and hashes have some hundred bytes, a list of a thousand members a few hundred kilobytes.
 ANSWER_BYTES_MAX: Final = 1024 * 1024
 # Upstream's pause between attempts.
 RETRY_SECONDS: Final = 0.1
+# The share of a request's timeout in which one of several URLs must connect. By default that is about upstream's 2 s.
+DIAL_SHARE: Final = 0.3
 
 
 class MemberLookup(Protocol):
@@ -91,17 +95,17 @@ class PeerVersions:
         return {member.id: version for member, version in zip(members, versions, strict=True)}
 
     async def _find_version(self, member: Member) -> str | None:
-        for url in member.peer_urls:
-            try:
-                answer = await self._fetch(
-                    f"{url}/version", timeout_seconds=self._timeout_seconds, body_bytes_max=ANSWER_BYTES_MAX
-                )
-                version = _object_of(answer.body).get(self._name) if answer.status == 200 else None
-            except (OSError, PeerFailed):
-                continue
-            if isinstance(version, str):
-                return version
-        return None
+        return await UrlRace().ask(member.peer_urls, self._ask_url)
+
+    async def _ask_url(self, url: str) -> str | None:
+        try:
+            answer = await self._fetch(
+                f"{url}/version", timeout_seconds=self._timeout_seconds, body_bytes_max=ANSWER_BYTES_MAX
+            )
+            version = _object_of(answer.body).get(self._name) if answer.status == 200 else None
+        except (OSError, PeerFailed):
+            return None
+        return version if isinstance(version, str) else None
 
 
 class PeerHashes:
@@ -197,17 +201,25 @@ class PromotionForwarding:
             urls = self._view.leader_peer_urls()
             if urls:
                 error = Timeout()
+            dial_seconds = DIAL_SHARE * self._timeout_seconds if len(urls) > 1 else None
             for url in urls:
                 try:
-                    return await self._ask(f"{url}/members/promote/{member_id}", headers, max(0.0, left))
+                    return await self._ask(f"{url}/members/promote/{member_id}", headers, max(0.0, left), dial_seconds)
                 except (OSError, PeerFailed):
                     left = deadline - self._clock()
             await asyncio.sleep(RETRY_SECONDS)
         raise error
 
-    async def _ask(self, url: str, headers: dict[str, str], timeout_seconds: float) -> tuple[Member, ...]:
+    async def _ask(
+        self, url: str, headers: dict[str, str], timeout_seconds: float, dial_seconds: float | None
+    ) -> tuple[Member, ...]:
         answer = await self._fetch(
-            url, method="POST", headers=headers, timeout_seconds=timeout_seconds, body_bytes_max=ANSWER_BYTES_MAX
+            url,
+            method="POST",
+            headers=headers,
+            timeout_seconds=timeout_seconds,
+            dial_seconds=dial_seconds,
+            body_bytes_max=ANSWER_BYTES_MAX,
         )
         if answer.status == 401 and PromoterUnknown.text.encode() in answer.body:
             raise PromoterUnknown

@@ -47,6 +47,7 @@ async def fetch(
     body: bytes = b"",
     headers: Mapping[str, str] | None = None,
     timeout_seconds: float | None,
+    dial_seconds: float | None = None,
     body_bytes_max: int = BODY_BYTES_MAX,
     tls: TlsClient | None = None,
     proxy: str = "",
@@ -55,7 +56,7 @@ async def fetch(
     """Send one request and return its response, whatever its status. Raise OSError if there is none.
 
     `https` needs `tls`. `proxy` is the URL of an HTTP proxy. Without `timeout_seconds` the response may come at any
-    time: for requests that wait for an event.
+    time: for requests that wait for an event. `dial_seconds` is as for `connect`, and does not limit a tunnel.
     """
     target = split_url(url)
     server, through = server_of(target), split_url(proxy) if proxy else None
@@ -71,7 +72,9 @@ async def fetch(
             elif through and server.is_secure and tls:
                 connection = await tls.open(server.hostname, ClientConnection, partial(_tunnel, through, server, tls))
             else:
-                connection = await connect(server_of(through or target), ClientConnection, tls=tls)
+                connection = await connect(
+                    server_of(through or target), ClientConnection, tls=tls, dial_seconds=dial_seconds
+                )
         except ValueError as error:  # a name that cannot be looked up, such as a..b
             raise HttpFailed(f"{method} {url}: {error}") from None
         try:

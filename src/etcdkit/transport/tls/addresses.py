@@ -18,6 +18,7 @@ from functools import partial
 
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.dial.names import Certificate, alternative_names, is_name_valid
+from etcdkit.transport.reverse_names import find_reverse_names
 from etcdkit.transport.tls.errors import TlsRefused
 
 
@@ -38,16 +39,19 @@ def check_in_dns(dns_names: Sequence[str], address: str) -> None:
     """Raise TlsRefused if DNS does not connect the names with the address. Blocks."""
     wildcards = tuple(name[1:] for name in dns_names if name.startswith("*."))
     plain = [name for name in dns_names if not name.startswith("*.")]
-    fault = ""
+
+    def matches(name: str) -> bool:
+        name = name.removesuffix(".")
+        return name in plain or name.endswith(wildcards)
+
+    fault = host = ""
     try:
         host, aliases, _ = socket.gethostbyaddr(address)
     except OSError as error:
         fault = f" (lookup {address}: {(error.strerror or str(error)).lower()})"
     else:
-        for name in (host, *aliases):
-            name = name.removesuffix(".")
-            if name in plain or name.endswith(wildcards):
-                return
+        if any(map(matches, (host, *aliases))):
+            return
     for name in plain:
         try:
             found = {place[0] for _, place in find_places(name, None)}
@@ -56,5 +60,7 @@ def check_in_dns(dns_names: Sequence[str], address: str) -> None:
             continue
         if address in found:
             return
+    if host and any(map(matches, find_reverse_names(address))):
+        return
     shown = "[" + " ".join(map(json.dumps, dns_names)) + "]"
     raise TlsRefused(f'tls: "{address}" does not match any of DNSNames {shown}{fault}')

@@ -25,6 +25,7 @@ from etcdkit.storage.backend import Backend
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
 from tests.unit.event_loop import run, until
+from tests.unit.transport.dead_address import dropping
 
 BRIEF_SECONDS = 0.3
 LONG_SECONDS = 15.0
@@ -314,6 +315,17 @@ def test_of_several_urls_one_is_enough(tmp_path: Path) -> None:
         fixture.view.urls.insert(0, "http://127.0.0.1:1")
 
         assert await fixture.renew(7) == 60
+
+    run_check(tmp_path, check)
+
+
+def test_a_url_that_drops_packets_does_not_use_up_the_deadline(tmp_path):
+    async def check(fixture, leases):
+        with dropping() as port:
+            fixture.view.urls.insert(0, f"http://127.0.0.1:{port}")
+            assert await fixture.renew(7) == 60
+            leases.results = [LeaseNotFound()]
+            assert await fixture.renew(7) == LeaseNotFound()
 
     run_check(tmp_path, check)
 

@@ -36,6 +36,7 @@ from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
 from tests.unit.event_loop import run
 from tests.unit.server.leases.test_renewer import BRIEF_SECONDS, LONG_SECONDS, View
+from tests.unit.transport.dead_address import dropping
 
 NOBODY_THERE = "http://127.0.0.1:1"
 HASH_BODY = b'{"header":{"revision":5},"hash":3266198287,"compact_revision":-1}'
@@ -181,6 +182,19 @@ def promote(url: str, timeout_seconds: float = LONG_SECONDS) -> PromotionForward
     view.urls = [url] if url else []
     loop = asyncio.get_running_loop()
     return PromotionForwarding(view, fetch, clock=loop.time, timeout_seconds=timeout_seconds)
+
+
+def test_a_promotion_passes_a_url_that_drops_packets_and_is_sent_once():
+    peer = Peer(Response("[]"))
+
+    async def check(url):
+        forwarding = promote(url, 10.0)
+        with dropping() as port:
+            forwarding._view.urls = [f"http://127.0.0.1:{port}", url, url]
+            assert await forwarding(7) == ()
+
+    run_check(peer, check)
+    assert len(peer.requests) == 1
 
 
 def test_the_leader_promotes() -> None:
