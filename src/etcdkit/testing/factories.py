@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import closing
 from importlib import import_module
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar
@@ -83,7 +84,8 @@ def etcd(server: str = "etcd_server") -> Any:
 
     @pytest.fixture
     def client(request: pytest.FixtureRequest) -> Iterator[Client]:
-        with _emptied(request, server).client() as opened:
+        # Not a block of the client: inside of one, `with client:` in the tested code would close nothing.
+        with closing(_emptied(request, server).client()) as opened:
             yield opened
 
     return client
@@ -115,7 +117,30 @@ def _emptied(request: pytest.FixtureRequest, server: str) -> Access:
     if served not in emptied:
         emptied.append(served)
         served.reset()
+        _end_registrations_after(request, served.target.endpoints)
     return served
+
+
+def _end_registrations_after(request: pytest.FixtureRequest, endpoints: Sequence[str]) -> None:
+    """A registration that the test leaves open would write its key again. Those of wider fixtures began earlier."""
+    from etcdkit.client.aio.registration import OPEN as ASYNC_OPEN
+    from etcdkit.client.sync.registration import OPEN
+
+    def list_open() -> set[Any]:
+        return ({each() for each in OPEN.valuerefs()} | {each() for each in ASYNC_OPEN.valuerefs()}) - {None}
+
+    def end() -> None:
+        for registration in list_open() - earlier:
+            if _ports(endpoints) & _ports(registration._client.options.endpoints):
+                registration._abandon()
+
+    earlier = list_open()
+    request.addfinalizer(end)
+
+
+def _ports(endpoints: Sequence[str]) -> set[str]:
+    """They identify a server for tests, which a client may name with or without a scheme, or as localhost."""
+    return {endpoint.rstrip("/").rpartition(":")[2] for endpoint in endpoints}
 
 
 def async_etcd(server: str = "etcd_server") -> Any:
@@ -125,8 +150,11 @@ def async_etcd(server: str = "etcd_server") -> Any:
     """
 
     async def client(request: pytest.FixtureRequest) -> AsyncIterator[AsyncClient]:
-        async with _emptied(request, server).async_client() as opened:
+        opened = _emptied(request, server).async_client()
+        try:
             yield opened
+        finally:
+            await opened.close()
 
     if find_spec("pytest_asyncio") is None:
         return pytest.fixture(client)  # anyio takes every asynchronous fixture of its tests

@@ -19,7 +19,7 @@ from typing import Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS, AsyncLease
-from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag
+from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, AsyncHome
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
@@ -82,6 +82,15 @@ class AsyncHold(ABC):
         """A forked process sees no renewals, so its `lost` proves nothing."""
         return self.lost.is_set() and not (self._guarding is not None and self._guarding.home.is_forked)
 
+    def _warn_if_lost(self) -> None:
+        """For the end of a block."""
+        if self._is_known_lost():
+            logger().warning(
+                "%r was lost before its block ended, so another holder may have run meanwhile: "
+                "fence writes with is_held, and check lost.is_set() in long work",
+                self._key,
+            )
+
     async def _is_displaced(self) -> bool:
         """Return whether its key does not count, although it may exist."""
         return False
@@ -93,6 +102,7 @@ class AsyncHold(ABC):
     async def _begin(self, timeout: float | None, scope: AsyncStore | None = None) -> None:
         """Raise TimeoutError if the key does not count after so many seconds. `scope`: of an earlier wait."""
         wait = AsyncWait(scope or self._client, timeout, self._lease)
+        home = AsyncHome()
         self._lease._grant_timeout = wait.request_seconds()
         try:
             self._client._lifecycle.note_unsettled(wait)
@@ -101,6 +111,8 @@ class AsyncHold(ABC):
             await self._lease.__aenter__()
             with closing(wait):
                 key, revision = await self._take(wait)
+            if home.is_forked:  # a greenlet has waited across a fork, and the parent has the same key
+                raise EtcdError("the wait belongs to the parent process: begin a new one")
             if self.lost.is_set():
                 raise LeaseLost
             self._key, self._revision, self._written_at = key, revision, revision

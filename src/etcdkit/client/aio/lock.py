@@ -78,7 +78,11 @@ class AsyncLock:
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
-        await self.release()
+        try:
+            if self._is_locked:
+                self._hold._warn_if_lost()
+        finally:
+            await self.release()
 
     async def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
         """Wait for the lock; return whether it was taken. Without `timeout`, that of `client.lock` applies.

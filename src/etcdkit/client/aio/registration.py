@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from contextlib import suppress
 from functools import partial
+from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
@@ -18,6 +19,9 @@ from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.writes import IDEMPOTENT_TXN
+
+# Those in a block, by their identities. The pytest fixtures end what a test leaves open, whichever client made it.
+OPEN: WeakValueDictionary[int, AsyncRegistration] = WeakValueDictionary()
 
 
 class AsyncRegistrationHold(AsyncHold):
@@ -77,6 +81,7 @@ class AsyncRegistration:
             self._hold = await self._register(self._client, None)
             self._keeping = keeper.background(partial(self._keep, keeper), f"registration {self._key!r}")
             self._keeping.start()
+            OPEN[id(self)] = self
         except BaseException:
             await self._end()
             raise
@@ -96,6 +101,12 @@ class AsyncRegistration:
         finally:
             self._hold = None
             self._in_block.release()
+            OPEN.pop(id(self), None)
+
+    def _abandon(self) -> None:
+        """Neither renew the key nor write it again. This needs no event loop and no member."""
+        if self._keeping is not None:
+            self._keeping.cancel(self._wake)
 
     async def _stop(self, keeping: AsyncBackground | None) -> None:
         try:

@@ -179,6 +179,12 @@ class AsyncBackground:
 
     async def stop(self, wake: Callable[[], None] | None = None, seconds: float | None = None) -> None:
         """End the work, and wait for that. `wake` is called after the flag is set: it ends what the work waits for."""
+        self.cancel(wake)
+        if self.home.is_here and not self.is_caller:
+            await asyncio.wait({self._task}, timeout=seconds)
+
+    def cancel(self, wake: Callable[[], None] | None = None) -> None:
+        """End the work from outside of a coroutine, and wait where the runtime can. An event loop cannot."""
         if self.home.is_forked:
             return  # a forked process has no part in its parent's work
         self._stopping.set()
@@ -186,8 +192,6 @@ class AsyncBackground:
             self.home.call(wake)
         if not self.is_caller:
             self.home.call(self._task.cancel)
-            if self.home.is_here:
-                await asyncio.wait({self._task}, timeout=seconds)
 
 
 def _find_loop() -> asyncio.AbstractEventLoop | None:

@@ -6,9 +6,11 @@ import os
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from time import monotonic
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.forks import in_this_process, park_if_inherited
 from etcdkit.base.timeouts import WAIT_SECONDS_MAX, system_timeout
 from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.core.watch import Update
@@ -49,22 +51,26 @@ class OwnWatcher(Watcher):
             super().request_progress()
 
     def close(self) -> None:
-        """End the watch; a thread that reads it gets None. A forked process leaves that of its parent alone."""
-        if self._pid == os.getpid():
-            self.state.close()
-            self._client.interrupt()
-            self._disconnect()
+        """End the watch; a thread that reads it gets None."""
+        self.state.close()
+        self._client.interrupt()
+        self._disconnect()
 
     def __del__(self) -> None:
         if hasattr(self, "_client"):  # the constructor may have been interrupted
-            self._client.close()  # which sends nothing, so a forked process may do it, too
+            self._client.close()
+
+    def _step(self, deadline: float | None, *, is_start: bool) -> None:
+        self._check_process()  # a greenlet may have begun its read before the fork
+        super()._step(deadline, is_start=is_start)
 
     def _open(self, deadline: float | None, *, is_start: bool) -> BlockingStream:
         is_short = deadline is not None and deadline < monotonic() + DIAL_SECONDS_DEFAULT
         # A watch "from now" must reach the cluster in its first read: it would miss what its caller writes next.
         if self._opening is None and is_short and not is_start and self.state.next_revision:
             self._opening = _Opening()
-            threading.Thread(target=self._open_in_background, args=(self._opening,), name="watch", daemon=True).start()
+            work = in_this_process(partial(self._open_in_background, self._opening))
+            threading.Thread(target=work, name="watch", daemon=True).start()
         if self._opening is None:
             return super()._open(deadline, is_start=is_start)
         if not self._opening.is_over.wait(system_timeout(seconds_until(deadline))):
@@ -85,10 +91,14 @@ class OwnWatcher(Watcher):
         if self.is_closed:
             self._disconnect()
 
+    def _check_process(self) -> None:
+        if self._pid != os.getpid():
+            park_if_inherited()
+            raise EtcdError("the watch belongs to the parent process: make a new one with client.watch()")
+
     @contextmanager
     def _own_turn(self, timeout: float | None) -> Iterator[None]:
-        if self._pid != os.getpid():
-            raise EtcdError("the watch belongs to the parent process: make a new one with client.watch()")
+        self._check_process()
         if not self._turn.acquire(timeout=-1 if timeout is None else min(timeout, WAIT_SECONDS_MAX)):
             raise TimeoutError("another thread reads the watch")
         try:

@@ -9,6 +9,7 @@ from math import inf
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.forks import park_if_inherited
 from etcdkit.client.rpc import errors
 from etcdkit.client.rpc.dialing import ANSWER_SECONDS, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
@@ -117,6 +118,7 @@ class Pool:
         until = min(time.monotonic() + seconds, inf if deadline is None else deadline)
         while not self.is_over and (remaining := until - time.monotonic()) > 0:
             time.sleep(min(remaining, NOTICE_SECONDS))
+            park_if_inherited()
 
     @staticmethod
     def read(stream: BlockingStream, seconds: float | None) -> bytes | None:
@@ -138,6 +140,7 @@ class Pool:
 
     def check_open(self) -> None:
         """Raise EtcdError after `interrupt`."""
+        park_if_inherited()
         if self.is_over:
             self.close()
             raise errors.closed_error()

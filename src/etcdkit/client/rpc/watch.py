@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from time import monotonic
 
 from etcdkit.base.errors import EtcdError
@@ -23,7 +22,7 @@ class Watcher(WatchStream):
 
     def __del__(self) -> None:
         """A loop that was left by `break` or an exception must not leave the watch at the server."""
-        if self._stream is not None and os.getpid() == self._pid:
+        if self._stream is not None:
             self._stream.cancel()
 
     def _open(self, deadline: float | None, *, is_start: bool) -> BlockingStream:

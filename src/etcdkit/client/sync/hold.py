@@ -28,7 +28,7 @@ from etcdkit.client.rpc.request import compare, put_request, range_request, txn_
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lease import RETRY_SECONDS, Lease
-from etcdkit.client.sync.runtime import Background, Flag
+from etcdkit.client.sync.runtime import Background, Flag, Home
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.writes import IDEMPOTENT_TXN
@@ -83,6 +83,15 @@ class Hold(ABC):
         """A forked process sees no renewals, so its `lost` proves nothing."""
         return self.lost.is_set() and not (self._guarding is not None and self._guarding.home.is_forked)
 
+    def _warn_if_lost(self) -> None:
+        """For the end of a block."""
+        if self._is_known_lost():
+            logger().warning(
+                "%r was lost before its block ended, so another holder may have run meanwhile: "
+                "fence writes with is_held, and check lost.is_set() in long work",
+                self._key,
+            )
+
     def _is_displaced(self) -> bool:
         """Return whether its key does not count, although it may exist."""
         return False
@@ -94,6 +103,7 @@ class Hold(ABC):
     def _begin(self, timeout: float | None, scope: Store | None = None) -> None:
         """Raise TimeoutError if the key does not count after so many seconds. `scope`: of an earlier wait."""
         wait = Wait(scope or self._client, timeout, self._lease)
+        home = Home()
         self._lease._grant_timeout = wait.request_seconds()
         try:
             self._client._lifecycle.note_unsettled(wait)
@@ -102,6 +112,8 @@ class Hold(ABC):
             self._lease.__enter__()
             with closing(wait):
                 key, revision = self._take(wait)
+            if home.is_forked:  # a greenlet has waited across a fork, and the parent has the same key
+                raise EtcdError("the wait belongs to the parent process: begin a new one")
             if self.lost.is_set():
                 raise LeaseLost
             self._key, self._revision, self._written_at = key, revision, revision

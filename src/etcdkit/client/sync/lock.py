@@ -79,7 +79,11 @@ class Lock:
         return self
 
     def __exit__(self, *exc_info: object) -> None:
-        self.release()
+        try:
+            if self._is_locked:
+                self._hold._warn_if_lost()
+        finally:
+            self.release()
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
         """Wait for the lock; return whether it was taken. Without `timeout`, that of `client.lock` applies.

@@ -9,10 +9,13 @@ Rules
     compared with the cluster's keys at its revision before a new stream brings any change. If they differ, or after an
     error, all keys are read again, and `on_change` gets the difference as one step.
   * That comparison follows the start of the stream. Before it, the cluster could be replaced between the two.
+  * In a forked process it resumes at the first read, or the first use of its client. Readers wait until it has caught
+    up. One that cannot wait, or that reads after the client's `close`, gets the last state, and a warning is logged.
 """
 
 from __future__ import annotations
 
+import os
 import threading
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
 from contextlib import suppress
@@ -22,6 +25,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
+from etcdkit.base.forks import park_if_inherited
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
@@ -32,7 +36,7 @@ from etcdkit.client.rpc.request import compare, range_request, txn_request, watc
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.sync.pages import read_prefix
-from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, resolve
+from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, can_wait, resolve
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Event, KeyValue
@@ -47,12 +51,17 @@ RETRY_SECONDS: Final = 0.5
 # `wait` lets the watch bring a revision for so long before it asks the cluster, which costs a pass over all keys.
 ASK_SECONDS_FIRST: Final = 0.05
 ASK_SECONDS_MAX: Final = 1.0
-# How long a new watch may take to begin, and the first read in a forked process waits for the present keys.
+# How long a new watch may take to begin, and the first reads in a forked process wait for the present keys.
 CATCH_UP_SECONDS: Final = 5.0
 # The background waits as long for a page of keys, so that an outage shows even with a long client timeout. Each
 # failure doubles that up to this limit, for slow links.
 PAGE_SECONDS_MAX: Final = 80.0
 ENDED_TEXT: Final = "the mirror is closed: it shows its last state until it is entered again"
+CLOSED_ADVICE: Final = (
+    "its client was closed, by close() or at the end of `with client`. "
+    "Keep a block of the client open around that of the mirror"
+)
+BEHIND_ADVICE: Final = "it has not caught up in this process or event loop. It is current when its `error` is None"
 
 
 class _OtherHistory(Exception):
@@ -87,6 +96,10 @@ class Mirror(Mapping[str, KeyValue]):
         self._error: EtcdError | None = None
         self._current_at = 0.0
         self._page_seconds = CATCH_UP_SECONDS
+        self._resuming: dict[int, threading.RLock] = {}  # by process id: the parent's may be held for ever
+        self._catching_up: Flag | None = None  # until a resumed mirror is current; set when readers stop waiting
+        self._is_unread = False  # its client has resumed it, and nothing has read it since
+        self._warnings: dict[tuple[int, str], object] = {}  # those of this block, by process id and text
         self.revision = 0
 
     def __enter__(self) -> Mirror:
@@ -100,7 +113,9 @@ class Mirror(Mapping[str, KeyValue]):
             with self._guard:
                 self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
             self._current_at = monotonic()
+            self._catching_up, self._is_unread, self._warnings = None, False, {}
             self._start()
+            self._client._lifecycle.mirrors[id(self)] = self._resume_unread
         except BaseException:
             self._close_watch()  # which also ends the background
             self._following = None
@@ -122,6 +137,7 @@ class Mirror(Mapping[str, KeyValue]):
             raise
         finally:
             self._note(error)
+            self._client._lifecycle.mirrors.pop(id(self), None)
             self._in_block.release()
 
     # -- reading
@@ -169,8 +185,9 @@ class Mirror(Mapping[str, KeyValue]):
     @property
     def error(self) -> EtcdError | None:
         """Why it is not current now; after its block, why it was not at the end."""
-        with suppress(RuntimeError):  # it has not begun, or has no event loop to go on in
-            self._reading()
+        with suppress(RuntimeError):  # it has not begun
+            self._keep_following()
+            self._wait_caught_up()
         return self._error or self._find_staleness()
 
     @error.setter
@@ -197,7 +214,8 @@ class Mirror(Mapping[str, KeyValue]):
         deadline = deadline_after(timeout)
         pause = ASK_SECONDS_FIRST
         while True:
-            with self._reading():
+            self._keep_following()
+            with self._guard:
                 if self.revision >= revision:
                     return
                 changed, error, following = self._changed, self._error, self._following
@@ -213,21 +231,60 @@ class Mirror(Mapping[str, KeyValue]):
                 pause = min(2 * pause, ASK_SECONDS_MAX)
 
     def _reading(self) -> threading.RLock:
-        """Return the guard, after making sure that there is something to read and that it is followed."""
-        if not self.revision:
-            raise RuntimeError("the mirror has not begun: read it in the block of client.mirror(prefix)")
-        if self._following is not None and self._following.home.is_gone:
-            self._follow_here()
+        """Return the guard, once the mirror is current or has said that it is not."""
+        self._keep_following()
+        self._wait_caught_up()
+        if (following := self._following) is not None:
+            if self._scope.is_closed:
+                if not following.is_caller:  # `on_change` may still run during a regular shutdown
+                    self._warn_once(CLOSED_ADVICE)
+            elif self._catching_up is not None:
+                self._warn_once(BEHIND_ADVICE)
         return self._guard
 
+    def _warn_once(self, advice: str) -> None:
+        ticket = object()
+        if self._warnings.setdefault((os.getpid(), advice), ticket) is ticket:
+            logger().warning("the mirror of %r may show old values: %s", self._prefix, advice)
+
+    def _wait_caught_up(self) -> None:
+        catching_up, following = self._catching_up, self._following
+        if catching_up is not None and following is not None and not following.is_caller and can_wait():
+            catching_up.block_for(CATCH_UP_SECONDS)
+
+    def _keep_following(self) -> None:
+        """Make sure that there is something to read, and that it is followed."""
+        if not self.revision:
+            raise RuntimeError("the mirror has not begun: read it in the block of client.mirror(prefix)")
+        following = self._following
+        if following is not None and (following.home.is_gone or (self._is_unread and not following.is_caller)):
+            self._resume(is_read=True)
+
+    def _resume_unread(self) -> None:
+        if self._following is not None and self._following.home.is_forked and not self._scope.is_closed:
+            with suppress(RuntimeError):  # no thread can start, which must not fail the client's call
+                self._resume(is_read=False)
+
+    def _resume(self, *, is_read: bool) -> None:
+        """Go on in a forked process, or in the next event loop. Of several callers, only the first one does that."""
+        with self._resuming.setdefault(os.getpid(), threading.RLock()):
+            old = self._following
+            # For the program, an inherited mirror begins at its first read. So an earlier `close` does not end it.
+            if old is not None and (old.home.is_gone or (self._is_unread and self._scope.is_closed)):
+                old.cancel()
+                self._is_unread = True
+                self._follow_here()
+            if is_read and not self._scope.is_closed:
+                self._is_unread = False
+
     def _follow_here(self) -> None:
-        """Go on in a forked process, or in the next event loop. The old one's thread may have held the guard."""
-        self._guard, self._changed = threading.RLock(), Flag()
-        self._scope = Scope(self._client)
+        self._guard, self._changed = threading.RLock(), Flag()  # a thread of the parent may have held the guard
         self._error = Unreachable("the mirror has not yet caught up in this process or event loop")
-        caught_up = self._changed
-        self._start()
-        caught_up.block_for(CATCH_UP_SECONDS)
+        self._catching_up = catching_up = Flag()
+        catching_up.expires_at = monotonic() + CATCH_UP_SECONDS
+        if can_wait():  # otherwise no background work can run, and the next reader tries again
+            self._scope = Scope(self._client)
+            self._start()
 
     def _skip_quiet_revisions(self, seconds: float) -> None:
         """Revisions that changed only other keys never come by the watch. Go on to the newest if nothing differs."""
@@ -393,6 +450,7 @@ class Mirror(Mapping[str, KeyValue]):
                 resolve(self._on_change(events))
             except Exception:
                 logger().exception("on_change of the mirror of %r has failed", self._prefix)
+            park_if_inherited()
 
     def _note(self, error: EtcdError | None) -> None:
         """Set `error`, and wake those who wait."""
@@ -402,7 +460,12 @@ class Mirror(Mapping[str, KeyValue]):
             logger().warning("the mirror of %r is not kept current: %s", self._prefix, error)
         with self._guard:
             changed, self._changed, self._error = self._changed, Flag(), error
+            catching_up = self._catching_up
+            if error is None:
+                self._catching_up = None
         changed.set()
+        if catching_up is not None:
+            catching_up.set()
 
     def _name(self, kv: KeyValue) -> str:
         return kv.key[len(self._prefix) :].decode(errors="surrogateescape")

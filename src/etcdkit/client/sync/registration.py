@@ -6,6 +6,7 @@ from __future__ import annotations
 import threading
 from contextlib import suppress
 from functools import partial
+from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
 from etcdkit.client.log import logger
@@ -19,6 +20,9 @@ from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.writes import IDEMPOTENT_TXN
+
+# Those in a block, by their identities. The pytest fixtures end what a test leaves open, whichever client made it.
+OPEN: WeakValueDictionary[int, Registration] = WeakValueDictionary()
 
 
 class RegistrationHold(Hold):
@@ -78,6 +82,7 @@ class Registration:
             self._hold = self._register(self._client, None)
             self._keeping = keeper.background(partial(self._keep, keeper), f"registration {self._key!r}")
             self._keeping.start()
+            OPEN[id(self)] = self
         except BaseException:
             self._end()
             raise
@@ -97,6 +102,12 @@ class Registration:
         finally:
             self._hold = None
             self._in_block.release()
+            OPEN.pop(id(self), None)
+
+    def _abandon(self) -> None:
+        """Neither renew the key nor write it again. This needs no event loop and no member."""
+        if self._keeping is not None:
+            self._keeping.cancel(self._wake)
 
     def _stop(self, keeping: Background | None) -> None:
         try:

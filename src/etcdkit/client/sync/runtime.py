@@ -8,16 +8,18 @@ from __future__ import annotations
 import os
 import sys
 import threading
+import time
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from contextvars import ContextVar
+from functools import partial
 from math import inf
 from time import monotonic
-from time import sleep as sleep
 from typing import Annotated, BinaryIO, Final, Protocol, TypeVar
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.forks import in_this_process, park_if_inherited
 from etcdkit.base.timeouts import WAIT_SECONDS_MAX
 from etcdkit.client.options import Options
 from etcdkit.client.reentry import count_entries
@@ -55,9 +57,7 @@ class _Clients:
         self._thread = threading.get_ident()
 
     def close(self) -> None:
-        """Close the connections, from any thread. A forked process leaves those of its parent alone."""
-        if self.pid != os.getpid():
-            return
+        """Close the connections, from any thread."""
         if self._thread == threading.get_ident() and not count_entries():
             if not sys.is_finalizing():  # a release may follow, and could not connect again; `__del__` closes them
                 self._close_all()
@@ -69,7 +69,7 @@ class _Clients:
 
     def __del__(self) -> None:
         if hasattr(self, "by_endpoints"):  # the constructor may have been interrupted
-            self._close_all()  # which sends nothing, so a forked process may do it, too
+            self._close_all()
 
     def _close_all(self) -> None:
         for client in list(self.by_endpoints.values()):
@@ -87,18 +87,22 @@ class Connections:
         self._lifecycle = lifecycle
         self._options = options
         self.login: Login | None = None  # for all of them
-        self._local = threading.local()
+        # By class: gevent may patch `threading.local` at any time, and the earlier one is the same for all greenlets.
+        self._locals: dict[type, threading.local] = {}
         # By their identities. Other than a set, it can be listed while threads add to it.
         self._open: WeakValueDictionary[int, _Clients | _Watcher] = WeakValueDictionary()
 
     def current(self, endpoints: tuple[str, ...] = ()) -> RpcClient:
         """Return the client for this thread, connected with these endpoints or with all."""
-        clients: _Clients | None = getattr(self._local, "clients", None)
+        local = self._locals.get(threading.local)
+        if local is None:
+            local = self._locals.setdefault(threading.local, threading.local())
+        clients: _Clients | None = getattr(local, "clients", None)
         closings = self._lifecycle.closings
         if clients is None or clients.is_over or clients.closings < closings or clients.pid != os.getpid():
             clients = _Clients(self._lifecycle)
             self._open[id(clients)] = clients
-            self._local.clients = clients
+            local.clients = clients
         key = endpoints, count_entries()
         client = clients.by_endpoints.get(key)
         if client is None:
@@ -155,6 +159,7 @@ class Flag(threading.Event):
             while not self.is_set() and monotonic() < deadline:
                 left = min(deadline, self.expires_at) - monotonic()
                 waiter.acquire(timeout=min(max(left, 0.0), WAIT_SECONDS_MAX))
+                park_if_inherited()
         finally:
             self._waiting.remove(waiter)
         return self.is_set()
@@ -200,7 +205,7 @@ class Background:
     def __init__(self, work: Callable[[Flag], None], name: str) -> None:
         self.home = Home()
         self._stopping = Flag()
-        self._thread = threading.Thread(target=work, args=(self._stopping,), name=name, daemon=True)
+        self._thread = threading.Thread(target=in_this_process(partial(work, self._stopping)), name=name, daemon=True)
 
     def start(self) -> None:
         """Call it after storing the object: if this is interrupted, the thread may run, and `stop` must reach it."""
@@ -219,6 +224,15 @@ class Background:
             wake()
         if can_wait() and self._thread.is_alive() and not self.is_caller:
             self._thread.join(seconds)
+
+    def cancel(self, wake: Callable[[], None] | None = None) -> None:
+        """End the work from outside of a coroutine, and wait where the runtime can. A thread can."""
+        self.stop(wake)
+
+
+def sleep(seconds: float) -> None:
+    time.sleep(seconds)  # looked up now: gevent may have patched it since the import
+    park_if_inherited()
 
 
 def current_caller() -> object:
@@ -273,7 +287,7 @@ def detach(work: Callable[[], None]) -> None:
     if sys.is_finalizing():
         return  # Python 3.11 would wait for ever for the thread to start
     with suppress(RuntimeError):  # the interpreter ends
-        threading.Thread(target=work, daemon=True).start()
+        threading.Thread(target=in_this_process(work), daemon=True).start()
 
 
 def sync_file(file: BinaryIO) -> None:

@@ -127,6 +127,8 @@ class Semaphore:
                 of_frame = [each for each in slots if frame is not None and each._frame is frame]
                 slot = next(reversed(of_frame or _own(slots)), slots[0])
                 self._forget(slots, slot)
+            if slots is self._of_blocks:
+                slot._warn_if_lost()
             slot._end()
         except INTERRUPTS:
             if slot is not None:

@@ -15,6 +15,7 @@ import ssl
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
+from etcdkit.base.forks import fork_lock
 from etcdkit.base.pem import PemFile, read_blocks
 from etcdkit.base.x509 import X509Fields, find_namesakes
 from etcdkit.transport.dial.names import Certificate
@@ -26,9 +27,18 @@ WRONG_NAME: Final = 62
 _FIND_SUCCESSOR: Final = "_etcdkit_find_successor"
 
 
+class _LoopConnection(ssl.SSLObject):
+    """An event loop makes the handshake itself, and another thread may fork meanwhile."""
+
+    def do_handshake(self) -> None:
+        with fork_lock():
+            super().do_handshake()
+
+
 class ClientContext(StandardContext):
     """`handshake` applies the rules at the top of the file. Any other code that uses it gets OpenSSL's checks."""
 
+    sslobject_class = _LoopConnection
     fallbacks: Sequence[ClientContext] = ()
     # Further checks of the certificate and of all that the server sent. They may raise an SSLError.
     check_allowed: Callable[[Certificate, Sequence[X509Fields]], None] = staticmethod(lambda *_: None)
@@ -45,7 +55,8 @@ def set_successor(context: ssl.SSLContext, find: Callable[[], ssl.SSLContext | N
 
 def contexts_to_try(context: ssl.SSLContext) -> list[ssl.SSLContext]:
     if find := getattr(context, _FIND_SUCCESSOR, None):
-        context = find() or context
+        with fork_lock():  # it may load certificates
+            context = find() or context
     return [*context.with_fallbacks()] if isinstance(context, ClientContext) else [context]
 
 

@@ -10,21 +10,18 @@ Rules
 
 from __future__ import annotations
 
-import os
 import socket
 import ssl
-from _thread import RLock
 from collections.abc import Callable, Generator, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
+from functools import partial
 
+from etcdkit.base.forks import fork_lock, keep_private
 from etcdkit.base.x509 import SERVER_AUTH
 from etcdkit.transport.dial.chains import check_chain, read_chains, verify_error
 from etcdkit.transport.dial.context import WRONG_ISSUER, WRONG_NAME, ClientContext, contexts_to_try
 from etcdkit.transport.dial.names import is_name_valid, mismatch_text
 from etcdkit.transport.dial.steps import Wait, when_ready
-
-# By process id: a forked process must not wait for a lock that a thread of its parent held.
-_locks: dict[int, RLock] = {}
 
 
 def handshake(
@@ -40,14 +37,30 @@ def handshake(
         sock = yield from connect()
         try:
             with configured(context, alpn):
-                sock = secure = context.wrap_socket(sock, server_hostname=name, do_handshake_on_connect=False)
-            yield from when_ready(secure, secure.do_handshake)
+                sock = secure = _wrap(context, sock, name)
+                keep_private(secure)
+            yield from when_ready(secure, partial(_advance, secure))
             check_server(context, secure)
             return secure
         except BaseException as error:
             sock.close()
             if not (remaining and is_wrong_issuer(error)):
                 raise
+
+
+def _wrap(context: ssl.SSLContext, sock: socket.socket, name: str) -> ssl.SSLSocket:
+    wrap: Callable[..., ssl.SSLSocket] = context.wrap_socket
+    if ssl.SSLSocket.__module__ == "gevent.ssl" and wrap.__module__ == "ssl":
+        # The context's class is from before gevent's patch, which breaks its method. gevent's own method does this.
+        socket_class: Callable[..., ssl.SSLSocket] = ssl.SSLSocket
+        wrap = partial(socket_class, _context=context)
+    return wrap(sock, server_hostname=name, do_handshake_on_connect=False)
+
+
+def _advance(secure: ssl.SSLSocket) -> None:
+    # With a blocking socket, a silent server would keep the lock from all other handshakes.
+    with fork_lock() if secure.gettimeout() == 0 else nullcontext():
+        secure.do_handshake()
 
 
 @contextmanager
@@ -57,7 +70,7 @@ def configured(context: ssl.SSLContext, alpn: Sequence[str], *, alerts: bool = F
     A context cannot be copied, so gRPC and HTTP/1.1 share it under a lock. With `alerts`, OpenSSL checks the name, too:
     only then a refused server gets an alert, and can log the reason.
     """
-    with _locks.setdefault(os.getpid(), RLock()):
+    with fork_lock():
         if alpn:
             context.set_alpn_protocols(alpn)
         replaces_check = isinstance(context, ClientContext) and context.check_hostname and not alerts

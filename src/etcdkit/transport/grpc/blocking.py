@@ -15,6 +15,7 @@ Rules
   * A call's deadline also limits connecting and sending. If it passes while sending, the connection is closed.
   * The addresses of a name are tried side by side (`race`).
   * With `keepalive`, a call that waits pings the server, and a server that does not answer counts as lost.
+  * A connection belongs to the process that made it. For a forked child it is lost (`base.forks`).
   * Must not import asyncio, uvloop or anything that does.
 """
 
@@ -28,11 +29,13 @@ from collections import deque
 from collections.abc import Generator, Iterator
 from contextlib import suppress
 from math import inf
+from os import getpid
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base import system
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.base.forks import fork_lock, keep_private, park_if_inherited
 from etcdkit.base.timeouts import WAIT_SECONDS_MAX, system_timeout
 from etcdkit.transport.dial.steps import Wait, when_ready
 from etcdkit.transport.grpc import client_call, dial
@@ -67,11 +70,14 @@ class _SocketTransport:
 
     def __init__(self, sock: socket.socket) -> None:
         self._sock = sock
+        self._pid = getpid()
         self.closed = False
         # Of the latest request. After it, and while connecting, a write succeeds only if it need not wait.
         self.deadline: float | None = 0.0
 
     def write(self, data: bytes) -> None:
+        if self._pid != getpid():
+            raise ConnectionAbortedError("the connection belongs to the parent process")
         # Not `sendall`: with TLS, its timeout starts again for each record.
         rest: bytes | memoryview = data
         while not self.closed:
@@ -252,10 +258,12 @@ class BlockingChannel:
         self._sock: socket.socket | None = None
         self._interrupted_sock: socket.socket | None = None
         self._session: Http2Session | None = None
+        self._pid = 0  # of the process that has connected
 
     @property
     def is_connected(self) -> bool:
-        return self._session is not None and self._session.alive and not self._session.draining
+        session = self._session
+        return session is not None and session.alive and not session.draining and self._pid == getpid()
 
     def connect(self, timeout: float | None = None) -> None:
         """Connect now (otherwise the first call does), within `timeout` seconds or the channel's own, if that is less.
@@ -321,7 +329,7 @@ class BlockingChannel:
         """End the connection under the thread that uses it, which wakes up and closes it. Any thread may call this."""
         earlier = self._interrupted_sock
         sock = self._interrupted_sock = self._sock
-        if sock is not None:
+        if sock is not None and self._pid == getpid():
             # An idle thread may never close it, which would cause a ResourceWarning.
             if sock is not earlier and not sys.is_finalizing():
                 weakref.finalize(self, sock.close).atexit = False
@@ -404,13 +412,14 @@ class BlockingChannel:
             raise
 
     def _close_broken(self) -> None:
+        park_if_inherited()
         self._endpoint.expire(monotonic())  # a call that ran out of time while sending reports its deadline
         self.close()
 
     def _receive(self, sock: socket.socket, session: Http2Session, deadline: float | None, *, must_read: bool) -> bytes:
         """Return the next bytes, or nothing if the connection is over. Raise _DeadlinePassed, or the socket's error."""
         keepalive = self._keepalive
-        while session.alive and sock is not self._interrupted_sock:
+        while session.alive and sock is not self._interrupted_sock and self._pid == getpid():
             seconds = inf if deadline is None else deadline - monotonic()
             if must_read:
                 seconds = max(seconds, LATE_READ_SECONDS)
@@ -424,6 +433,8 @@ class BlockingChannel:
             except TimeoutError as error:
                 if error.errno is not None:  # The kernel's ETIMEDOUT, not the limit set above.
                     raise
+            finally:
+                park_if_inherited()
             if keepalive is not None:
                 keepalive.check(self._endpoint)
                 self._endpoint.flush()
@@ -436,6 +447,7 @@ class BlockingChannel:
     def _open_socket(self, family: int, place: Any) -> Generator[Wait, None, socket.socket]:
         sock = socket.socket(family, socket.SOCK_STREAM)
         try:
+            keep_private(sock)
             yield from dial.connect(sock, place)
             if self._keepalive is not None and not self.address.unix_path:
                 # As in grpc-go. No ping is sent while a large request blocks on a server that does not read.
@@ -466,13 +478,18 @@ class BlockingChannel:
             session.connection_lost(None)
             sock.close()
             raise
-        self._sock, self._session = sock, session
+        self._pid, self._sock, self._session = getpid(), sock, session
 
 
 def _read_preface(sock: socket.socket, session: Http2Session) -> Steps:
     """Give the server's first bytes to the session. Raise NoPreface."""
+
+    def receive() -> bytes:
+        with fork_lock():  # the session tickets of a TLS handshake come with these bytes
+            return sock.recv(RECEIVE_BYTES)
+
     try:
-        data = yield from when_ready(sock, lambda: sock.recv(RECEIVE_BYTES))
+        data = yield from when_ready(sock, receive)
         if data:
             session.data_received(data)
     except OSError as error:

@@ -11,6 +11,7 @@ from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final
 
+from etcdkit.base.forks import keep_private
 from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
 from etcdkit.transport.dial.reasons import socket_error_text
 
@@ -34,6 +35,7 @@ def resolve(address: Address) -> Generator[Wait, None, list[tuple[socket.Address
         return find_places(address.host, address.port)
     outcomes: list[list[tuple[socket.AddressFamily, Any]] | Exception] = []
     reader, writer = socket.socketpair()
+    keep_private(writer)
 
     def report(outcome: Any) -> None:
         outcomes.append(outcome)
