@@ -1,6 +1,7 @@
 """Each request waits at each place where it can, and meanwhile its user loses the permission."""
 
 import asyncio
+from contextlib import asynccontextmanager
 
 import pytest
 
@@ -133,6 +134,28 @@ def test_a_token_may_expire_during_a_wait(tmp_path):
                 await until(lambda: world.server.budget.proposals.waiting_count)
                 world.server.auth.tokens.clear()
             assert not await call
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("is_jwt", [False, True])
+@pytest.mark.parametrize("change", ["password", "user", "role", "unrelated"])
+@pytest.mark.parametrize(("place", "names"), [(places.schedule, SCHEDULED), (places.admission, rpcs("RoleAdd"))])
+def test_after_a_token_has_expired_in_a_wait_only_its_user_matters(tmp_path, place, names, change, is_jwt):
+    (tmp_path / "key").write_text("k" * 32)
+    auth_token = f"jwt,sign-method=HS256,priv-key={tmp_path}/key" if is_jwt else "simple"
+
+    @asynccontextmanager
+    async def long_wait(world):
+        async with place(world):
+            yield
+            setattr(world.server.auth.tokens, "_wall_seconds" if is_jwt else "_clock", lambda: float("inf"))
+
+    async def scenario():
+        async with open_world(tmp_path, V3World, auth_token=auth_token) as world:
+            denied, _ = await find_denied(world, long_wait, names, change)
+            assert denied == (set() if change == "unrelated" else names)
+            assert await world.is_denied("Maintenance/Snapshot"), "a new call"
 
     run(scenario())
 

@@ -104,6 +104,9 @@ class JwtTokens:
             return None
         return found.auth_info if self._wall_seconds() < found.expires_at else None
 
+    def carry_over(self, auth_info: AuthInfo, revision: int) -> AuthInfo:
+        return auth_info
+
     def find_stamp(self, token: bytes) -> str | None:
         found = self._verified.get(token) or self._verify(token)
         return None if found is None else found.stamp

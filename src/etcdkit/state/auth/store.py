@@ -167,6 +167,13 @@ class AuthStore:
             return auth_info
         return auth_info if self._passwords.is_current(token, auth_info) else None
 
+    def find_token_again(self, token: bytes, earlier: AuthInfo) -> AuthInfo | None:
+        """As `find_token`, which has returned `earlier` before a wait. The token may have expired since then."""
+        auth_info = self.find_token(token)
+        if auth_info is None and self._passwords.is_current(token, earlier):
+            return self.tokens.carry_over(earlier, self.revision)
+        return auth_info
+
     def password_hash(self, username: bytes) -> bytes:
         """Return the bcrypt hash to compare with. Raise AuthNotEnabled, AuthFailed or NoPasswordUser."""
         if not self.is_enabled:

@@ -38,6 +38,9 @@ class Tokens(Protocol):
     def find(self, token: bytes, revision: int) -> AuthInfo | None:
         """Return the user of a token; None for an unknown token, or one that is not applied here yet."""
 
+    def carry_over(self, auth_info: AuthInfo, revision: int) -> AuthInfo:
+        """Return what an earlier result of `find` is at a later auth revision."""
+
     def find_stamp(self, token: bytes) -> str | None:
         """Return the stamp in a valid token, if it has one."""
 
@@ -62,6 +65,9 @@ class NoTokens:
 
     def find(self, token: bytes, revision: int) -> AuthInfo | None:
         return None
+
+    def carry_over(self, auth_info: AuthInfo, revision: int) -> AuthInfo:
+        return auth_info
 
     def find_stamp(self, token: bytes) -> str | None:
         return None
@@ -131,8 +137,11 @@ class SimpleTokens:
         found.expires_at = now + self._ttl_seconds
         auth_info = found.auth_info
         if auth_info.revision != revision:
-            auth_info = found.auth_info = AuthInfo(auth_info.username, revision)
+            auth_info = found.auth_info = self.carry_over(auth_info, revision)
         return auth_info
+
+    def carry_over(self, auth_info: AuthInfo, revision: int) -> AuthInfo:
+        return AuthInfo(auth_info.username, revision)
 
     def find_stamp(self, token: bytes) -> str | None:
         return None

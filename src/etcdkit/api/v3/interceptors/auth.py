@@ -97,9 +97,9 @@ class AuthInterceptor:
         elif not user.is_valid:
             return  # the service refuses it, after other errors
         elif user.revision == self._auth.revision:
-            auth_info = user  # nothing has changed, so its token may expire during a long wait
+            auth_info = user  # nothing has changed
         else:
-            auth_info = self._authenticator.identify(call)
+            auth_info = self._authenticator.identify_again(call, user)
         if rule == BY_STATE:
             check_valid(auth_info)
         else:

@@ -47,6 +47,14 @@ class Authenticator:
         auth_info = self.find(call)
         return self.refuse_token(call) if auth_info is None else auth_info
 
+    def identify_again(self, call: Call, earlier: AuthInfo) -> AuthInfo:
+        """As `identify`, after a wait. A token that has only expired meanwhile still counts."""
+        token = token_of(call)
+        if token is None:
+            return self._by_certificate(call)
+        auth_info = self._auth.find_token_again(token, earlier)
+        return self.refuse_token(call) if auth_info is None else auth_info
+
     def find(self, call: Call) -> AuthInfo | None:
         """Return the call's user; None for an unknown token, or one that is not applied here yet (pending_index)."""
         token = token_of(call)
