@@ -101,6 +101,7 @@ class JsonGateway:
             origin = HttpOrigin(exchange.headers, exchange.peer, common_name)
             if exchange.flow is not None:
                 origin.accounts = exchange.flow.accounts
+                origin.is_socket_full = exchange.flow.has_unsent_data
                 exchange.flow.may_stall = RPC_BY_PATH[rpc.path].may_stall
             try:
                 await self._call(exchange, rpc, origin, origin.timeout_seconds())

@@ -72,6 +72,7 @@ class WebOrigin:
         self.peer = peer
         self.common_name = common_name  # of the client's certificate: it names the client, but is never its user
         self.accounts: Accounts | None = None
+        self.is_socket_full: Callable[[], bool] | None = None  # None: not known
 
     def peer_common_name(self) -> bytes | None:
         """Return None: the gateway must not pass on a common name (CVE-2018-16886)."""

@@ -193,7 +193,8 @@ class WatchApi:
             if handler.is_full:
                 if not handler.is_paused:
                     self._release(handler)
-                watches.block(stream_id)
+                origin = handler.web_origin
+                watches.block(stream_id, None if origin is None else origin.is_socket_full)
                 handler.call.pause_reading()
         self._charge_backlog()
         if watches.has_work:

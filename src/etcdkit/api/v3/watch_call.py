@@ -66,8 +66,14 @@ class WatchCall:
     @property
     def copies(self) -> float:
         """The memory that an unread response takes, as a multiple of its size."""
+        return 1.0 if self.web_origin is None else JSON_COPIES
+
+    @property
+    def web_origin(self) -> WebOrigin | None:
         local = self.call.connection
-        return JSON_COPIES if isinstance(local, LocalCall) and isinstance(local.origin, WebOrigin) else 1.0
+        if isinstance(local, LocalCall) and isinstance(local.origin, WebOrigin):
+            return local.origin
+        return None
 
     def on_message(self, message: bytes, /) -> None:
         self._owner.handle(self, message)

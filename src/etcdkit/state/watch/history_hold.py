@@ -20,7 +20,7 @@ from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.watch.event import ChangeSource
 from etcdkit.state.watch.watcher import UNSYNCED, Stream
 
-# The time, in all, for which only blocked streams are behind. `etcdctl compaction --physical` waits for 5 seconds.
+# The time, in all, for which only streams with a full socket are behind. `etcdctl compaction --physical` waits 5 s.
 BLOCKED_SECONDS_MAX: Final = 2.0
 # The wait for one stream: enough for several passes over a revision of a million events.
 WAIT_SECONDS_MAX: Final = 60.0
@@ -59,7 +59,7 @@ class HistoryHold:
             seconds = 0.0 if self._ticked_at is None else now - self._ticked_at
             self._ticked_at = now
             self._waited_seconds += seconds
-            if all(stream.is_blocked for stream in behind):
+            if all(stream.waits_for_client for stream in behind):
                 self._blocked_seconds += seconds
             for stream in behind:
                 if stream.is_paused and not stream.is_blocked:

@@ -38,7 +38,7 @@ from etcdkit.state.watch.event import LARGE_PREVIOUS_BYTES, PREV_KV, ChangeSourc
 from etcdkit.state.watch.history_reader import HistoryReader
 from etcdkit.state.watch.large_revision import LargeRevision
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
-from etcdkit.state.watch.watcher import ATTACHED, GONE, NO_REVISION, UNSYNCED, Stream, Watcher
+from etcdkit.state.watch.watcher import ATTACHED, GONE, NO_REVISION, SLOW_CLIENT_TICKS, UNSYNCED, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
 
 # Upstream's number for one round.
@@ -134,11 +134,13 @@ class UnsyncedWatchers:
     def block(self, stream: Stream) -> None:
         stream.is_blocked = True
         stream.blocked_at_tick = self._ticks
+        stream.encoding_ticks = 0
         self.lag(stream, self._delivery.revision + 1, ())
 
     def unblock(self, stream: Stream) -> None:
-        stream.is_blocked = False
+        stream.is_blocked = stream.is_encoding = False
         stream.read_ticks = self._ticks - stream.blocked_at_tick
+        stream.has_slow_client = stream.read_ticks - stream.encoding_ticks >= SLOW_CLIENT_TICKS
         stream.blocked_ticks += stream.read_ticks
         self._enqueue(stream)
         self._requeue_waiting(stream)

@@ -87,6 +87,7 @@ class WatchableStore:
         self._catch_up = UnsyncedWatchers(self._index, self._delivery, source, self._backlog, history)
         self._progress = ProgressNotifier(self._delivery, interval_seconds=progress_interval_seconds, random=random)
         self._streams: dict[int, Stream] = {}
+        self._socket_checks: dict[Stream, Callable[[], bool]] = {}  # Invariant: only blocked streams.
         self._next_stream_id = 1
         self._watcher_count = 0
         self._widest = 1  # the largest number of watchers on one stream, now or recently
@@ -160,12 +161,18 @@ class WatchableStore:
             self._has_widest_gone = True
         stream.watchers = {}
         stream.waiting = []
+        self._socket_checks.pop(stream, None)
         self._delivery.drop(stream)
         self._catch_up.forget(stream)
 
-    def block(self, stream_id: int) -> None:
-        """The transport is full: make no more events for this stream."""
+    def block(self, stream_id: int, is_socket_full: Callable[[], bool] | None = None) -> None:
+        """The transport is full: make no more events for this stream.
+
+        The gateway is also full while it encodes. It passes `is_socket_full`, so that its client is not blamed.
+        """
         stream = self._streams[stream_id]
+        if is_socket_full is not None:
+            self._socket_checks[stream] = is_socket_full
         if not stream.is_blocked:
             self._catch_up.block(stream)
 
@@ -173,6 +180,7 @@ class WatchableStore:
         """The transport has room again: sync_step delivers what the stream missed."""
         stream = self._streams[stream_id]
         if stream.is_blocked:
+            self._socket_checks.pop(stream, None)
             self._catch_up.unblock(stream)
 
     def limit_memory(self, has_room: HasRoom, find_response_limit: Callable[[], int] | None = None) -> None:
@@ -319,6 +327,9 @@ class WatchableStore:
         """Send the progress notifications that are due, and let the store remove what the watchers have received."""
         self._progress.tick(now)
         self._catch_up.tick()
+        for blocked, is_socket_full in self._socket_checks.items():
+            blocked.is_encoding = not is_socket_full()
+            blocked.encoding_ticks += int(blocked.is_encoding)
         self._hold.tick(now, self._streams.values(), is_quota_near)
         if self._has_widest_gone:
             # Here and not in `close_stream`: one connection may close ten thousand streams at once.
@@ -444,6 +455,7 @@ class WatchableStore:
                 assert watcher.state != GONE
                 assert (watcher.bucket is not None) == (watcher.state == ATTACHED)
                 assert (watcher.state == FUTURE) == self._future.holds(watcher)
+        assert all(stream.is_blocked for stream in self._socket_checks)
         assert count == self._watcher_count
         assert self._catch_up.slow_count == sum(stream.is_slow for stream in self._streams.values())
 

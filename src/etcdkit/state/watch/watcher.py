@@ -80,6 +80,9 @@ class Stream:
         "blocked_at_tick",
         "blocked_ticks",
         "read_ticks",
+        "is_encoding",
+        "encoding_ticks",
+        "has_slow_client",
         "lost_below",
         "is_slow",
         "is_queued",
@@ -104,6 +107,9 @@ class Stream:
         self.blocked_at_tick = 0
         self.blocked_ticks = 0  # in all, since it was last up to date
         self.read_ticks = 0  # how long it was blocked the last time
+        self.is_encoding = False  # at the last tick, it was blocked by the member's own work, not by its client
+        self.encoding_ticks = 0  # such ticks since `blocked_at_tick`
+        self.has_slow_client = False  # by `read_ticks`, without the member's own work
         self.lost_below = NO_REVISION  # it has lost its hold on the compacted revisions below this one
         self.is_slow = False  # Invariant: is_blocked implies is_slow.
         self.is_queued = False  # in the queue of slow streams
@@ -117,8 +123,8 @@ class Stream:
         self.is_closed = False
 
     @property
-    def has_slow_client(self) -> bool:
-        return self.read_ticks >= SLOW_CLIENT_TICKS
+    def waits_for_client(self) -> bool:
+        return self.is_blocked and not self.is_encoding
 
     @property
     def is_synced(self) -> bool:

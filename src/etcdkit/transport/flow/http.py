@@ -112,10 +112,14 @@ class HttpFlow:
         else:
             self._connections.pop(self, None)
 
+    def has_unsent_data(self) -> bool:
+        """Return whether written data waits for the client."""
+        return self._find_send_position() is not None
+
     def find_holders(self, pool: Pool) -> list[tuple[Holder, int]]:
         accounts = self.accounts
         waiting = [accounts.uploads, accounts.anonymous] if self._is_receiving else []
-        if self._find_send_position() is not None and not self.may_stall:
+        if self.has_unsent_data() and not self.may_stall:
             waiting += [accounts.responses, accounts.lists, accounts.streams]
         return [(self, account.used_bytes) for account in waiting if account.pool is pool and account.used_bytes]
 

@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 import pytest
 from websockets.asyncio.client import connect
 
-from etcdkit.api.gateway import lines
+from etcdkit.api.gateway import line_writer, lines
 from etcdkit.api.gateway.app import JsonGateway
 from etcdkit.api.gateway.encode import JsonEncoder, write_steps
 from etcdkit.api.gateway.origin import HttpOrigin
@@ -40,10 +40,11 @@ def test_a_line_is_the_json_of_its_whole_message(watch_id, fields):
 
 
 @asynccontextmanager
-async def serve(tmp_path):
+async def serve(tmp_path, on_member=lambda member: None):
     """Yield the server, a function that connects a socket with a small buffer, and one that puts VALUE."""
     loop = asyncio.get_running_loop()
     async with running_server(tmp_path) as (server, api):
+        on_member(server)
         gateway = JsonGateway(api.gateway, message_bytes_max=1000, txn_ops_max=128)
         http = HttpServer(gateway, loop=loop, socket_prefixes=(b"/",), budget=server.budget)
         listener = await loop.create_server(http.connection, "127.0.0.1", 0)
@@ -138,6 +139,35 @@ def test_a_slow_websocket_holds_no_copy_and_gets_no_frame_inside_another(tmp_pat
                 await read_frame()
                 await ws.wait_closed()
                 assert ws.close_code == 1012
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("is_websocket", [False, True])
+def test_a_watch_waits_for_its_client_only_while_its_socket_is_full(tmp_path, monkeypatch, is_websocket):
+    has_time, members = asyncio.Event(), []
+    monkeypatch.setattr(line_writer, "wait_for_turn", lambda kind: has_time.wait())
+
+    async def scenario():
+        async with serve(tmp_path, members.append) as (_, dial, put):
+            has_time.set()
+            if is_websocket:
+                client = await connect("ws://x/v3/watch", sock=dial())
+                await client.send(create(1))
+                await client.recv()
+            else:
+                reader, client = await asyncio.open_connection(sock=dial())
+                client.write(b"POST /v3/watch HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s" % (len(create(1)), create(1)))
+                await reader.readuntil(b"created")
+            (stream,) = members[0].watches._streams.values()
+            client.transport.pause_reading()
+
+            has_time.clear()
+            await put()
+            await until(lambda: stream.is_blocked and not stream.waits_for_client)
+            has_time.set()
+            await until(lambda: stream.waits_for_client)
+            client.transport.abort()
 
     run(scenario())
 

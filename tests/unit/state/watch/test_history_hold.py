@@ -61,6 +61,28 @@ def test_the_time_that_the_member_itself_needs_has_a_higher_limit():
     assert harness.store.watch_hold == 3
 
 
+@pytest.mark.parametrize(("is_full", "seconds"), [(True, BLOCKED_SECONDS_MAX), (False, WAIT_SECONDS_MAX - 10)])
+def test_a_stream_that_the_member_encodes_has_the_higher_limit_until_its_socket_is_full(is_full, seconds):
+    harness, stream = leave_one_behind()
+    harness.watches.block(stream, lambda: is_full and harness.now > 10)
+    harness.pass_time(10)
+    harness.pass_time(seconds - 1)
+    assert harness.store.watch_hold == -1
+    harness.pass_time(1)
+    assert harness.store.watch_hold == 3
+
+
+def test_only_the_time_with_a_full_socket_makes_a_client_slow():
+    harness, stream = leave_one_behind()
+    for full_ticks in (0, SLOW_CLIENT_TICKS, SLOW_CLIENT_TICKS - 1):
+        samples = [False] * 100 + [True] * full_ticks
+        harness.watches.block(stream, samples.pop)
+        for _ in range(len(samples)):
+            harness.watches.tick(0.0)
+        harness.watches.unblock(stream)
+        assert harness.watches.has_slow_client(stream) == (full_ticks == SLOW_CLIENT_TICKS)
+
+
 def test_later_compactions_do_not_prolong_the_wait():
     harness, stream = leave_one_behind()
     harness.watches.block(stream)
