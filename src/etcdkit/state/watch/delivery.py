@@ -134,13 +134,14 @@ class Delivery:
             if not stream.is_slow if batch is None else stream in batch:
                 self._send(stream, bucket, units, last)
 
-    def begin_large(self, revision: int, first_bytes_max: int) -> LargeRevision:
+    def begin_large(self, revision: int, first_bytes_max: int, unsent_bytes: int = 0) -> LargeRevision:
+        """`unsent_bytes`: what earlier passes still hold of the common limit."""
         return LargeRevision(
             revision,
             self._source,
             fragment_bytes_max=self._fragment_bytes_max,
             first_bytes_max=first_bytes_max,
-            bytes_max=JOINED_BYTES_MAX,
+            bytes_max=JOINED_BYTES_MAX - unsent_bytes,
         )
 
     def deliver_steps(

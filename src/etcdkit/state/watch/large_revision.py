@@ -37,6 +37,7 @@ class LargeRevision:
         self._fragment_bytes_max = fragment_bytes_max
         self._room_bytes = bytes_max
         self._responses: dict[Hashable, UnitBuilder] = {}
+        self._finished: dict[Hashable, Unit] = {}
         self._step_events = self._step_bytes = 0
 
     def add_steps(self, group: Hashable, events: list[WatchEvent], bits: int) -> Iterator[None]:
@@ -50,6 +51,9 @@ class LargeRevision:
                 self._step_bytes += len(event.change.kv_bytes) + event.previous_bytes
                 if event.previous_bytes > KEPT_PREVIOUS_BYTES_MAX:
                     event.forget_previous()
+                if event is events[0] and self._is_hopeless(group, size_of(chunks[0]) * len(events)):
+                    self.postponed.add(group)
+                    chunks = []
             self._step_events += 1
             if self._step_events >= STEP_EVENTS or self._step_bytes >= SLICE_BYTES:
                 self._add(group, chunks, bits)
@@ -57,6 +61,11 @@ class LargeRevision:
                 self._step_events = self._step_bytes = 0
                 yield
         self._add(group, chunks, bits)
+
+    def _is_hopeless(self, group: Hashable, estimated_bytes: int) -> bool:
+        """If another pass is needed anyway, a response that is unlikely to fit is not begun."""
+        is_new = group != self._first_group and group not in self._responses
+        return is_new and bool(self.postponed) and estimated_bytes > self._room_bytes
 
     def _add(self, group: Hashable, chunks: list[Content], bits: int) -> None:
         if not chunks:
@@ -86,5 +95,6 @@ class LargeRevision:
     def units(self, group: Hashable) -> list[Unit]:
         """Return what the watchers of a group get: one unit, or none if they have no events."""
         assert not self.is_dropped(group)
-        response = self._responses.get(group)
-        return [] if response is None else [response.finish(self.revision)]
+        if group in self._responses:
+            self._finished[group] = self._responses.pop(group).finish(self.revision)
+        return [self._finished[group]] if group in self._finished else []

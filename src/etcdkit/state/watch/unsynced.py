@@ -10,6 +10,7 @@ watcher that is furthest behind. So it reaches the others, and from then on they
 
 A large revision is a job of many steps. Its streams or watchers are in no queue meanwhile. Large previous values
 show only when they are loaded: then `load_previous` stops, and the revision is large for those watchers alone.
+What a job has built beyond a stream's outbox waits in unsent.py, and is sent before that stream's watchers go on.
 
 Older events are made for each stream, so a step first asks `has_room`. If refused, the stream is paused: what was
 refused is in no queue until `resume`. The size of a large revision is not known before. So its response is built within
@@ -33,11 +34,12 @@ from etcdkit.base.memory_limit import UNLIMITED_BYTES
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import Backlog
 from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision
-from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
+from etcdkit.state.watch.delivery import JOINED_BYTES_MAX, OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
 from etcdkit.state.watch.event import LARGE_PREVIOUS_BYTES, PREV_KV, ChangeSource, Unit, WatchEvent, load_previous
 from etcdkit.state.watch.history_reader import HistoryReader
 from etcdkit.state.watch.large_revision import LargeRevision
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
+from etcdkit.state.watch.unsent import UnsentResponses
 from etcdkit.state.watch.watcher import ATTACHED, GONE, NO_REVISION, SLOW_CLIENT_TICKS, UNSYNCED, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
 
@@ -84,6 +86,7 @@ class UnsyncedWatchers:
         self._watchers: deque[Watcher] = deque()  # Invariant: each at most once; some may be GONE.
         # Invariant: the first `unsent_revisions` of them are for new revisions; the others for old ones.
         self._jobs: deque[Iterator[None]] = deque()
+        self._unsent = UnsentResponses()
         self._prefers_oldest = False
         self.unsent_revisions = 0
         self.compacted_count = 0  # watchers canceled by compaction since the last sync_step
@@ -98,6 +101,7 @@ class UnsyncedWatchers:
 
     def tick(self) -> None:
         self._ticks += 1
+        self._unsent.drop_idle(self._ticks)
         self._history.forget()
 
     # -- entering and leaving
@@ -163,6 +167,7 @@ class UnsyncedWatchers:
         self._streams.clear()
         self._watchers.clear()
         self._jobs.clear()
+        self._unsent.clear()
         self.unsent_revisions = 0
         self._slow_count = 0
         for stream in streams:
@@ -220,6 +225,7 @@ class UnsyncedWatchers:
                 self.unsent_revisions = max(self.unsent_revisions - 1, 0)
 
     def _streams_job(self, batch: dict[Stream, None], revision: int, *, interrupts: bool) -> Iterator[None]:
+        self._unsent.clear()  # this pass needs their memory
         cursor = revision
         is_recent = all(_is_recent(stream) for stream in batch)
         bytes_max = self.find_response_limit() if is_recent and not interrupts else OUTBOX_BYTES_MAX
@@ -242,23 +248,35 @@ class UnsyncedWatchers:
             yield from self._streams_job(admitted, revision, interrupts=False)
 
     def _watchers_job(self, members: list[Watcher], revision: int) -> Iterator[None]:
-        large = self._delivery.begin_large(revision, self.find_response_limit())
+        unsent_bytes = self._unsent.trim(JOINED_BYTES_MAX // 2)
+        large = self._delivery.begin_large(revision, self.find_response_limit(), unsent_bytes)
         with suppress(Compacted):  # the next step cancels them
             yield from self._encode_large(large, members)
             admitted: list[Watcher] = []
             for watcher in members:
                 group = _group_of(watcher)
-                if group in large.postponed or not _can_receive(watcher):
+                if group in large.postponed or watcher.state != UNSYNCED:
                     continue
-                is_recent = watcher.left_at == revision and _is_recent(watcher.stream)
-                if large.is_dropped(group):
-                    if self._maybe_admit(watcher.stream, large.first_bytes, is_recent):
-                        admitted.append(watcher)
-                elif self._send_to(watcher, large.units(group), revision, is_recent) is None:
-                    watcher.cursor = revision + 1
+                if not large.is_dropped(group):
+                    units = large.units(group)
+                    if not self._maybe_send_large(watcher, units):
+                        self._unsent.add(watcher, units[0])
+                elif _can_receive(watcher) and self._maybe_admit(watcher.stream, large.first_bytes, _was_live(watcher)):
+                    admitted.append(watcher)
+            self._unsent.drop_idle(self._ticks)
+            self._unsent.trim(min(JOINED_BYTES_MAX, self.find_response_limit()))
             if admitted:
                 yield from self._send_measured(admitted, revision)
         self._watchers.extend(members)
+
+    def _maybe_send_large(self, watcher: Watcher, units: list[Unit]) -> bool:
+        """Send the response for the revision of the watcher's cursor, if it has one; return whether it has advanced."""
+        if units and not _can_receive(watcher):
+            return False
+        if self._send_to(watcher, units, watcher.cursor, _was_live(watcher)) is not None:
+            return False
+        watcher.cursor += 1
+        return True
 
     def _send_measured(self, admitted: list[Watcher], revision: int) -> Iterator[None]:
         large = self._delivery.begin_large(revision, UNLIMITED_BYTES)
@@ -400,6 +418,9 @@ class UnsyncedWatchers:
             stream.waiting.append(watcher)
         elif stream.outbox_bytes >= OUTBOX_BYTES_HIGH:
             self._watchers.append(watcher)
+        elif self._unsent.holds(stream):
+            self._unsent.send(stream, self._maybe_send_large)
+            self._watchers.append(watcher)
         else:
             return True
         return False
@@ -483,6 +504,11 @@ def _can_receive(watcher: Watcher) -> bool:
 
 def _is_recent(stream: Stream) -> bool:
     return stream.blocked_ticks < MOMENT_TICKS
+
+
+def _was_live(watcher: Watcher) -> bool:
+    """Return whether the watcher was up to date a moment ago, until the revision of its cursor."""
+    return watcher.left_at == watcher.cursor and _is_recent(watcher.stream)
 
 
 def _portion_bytes(stream: Stream) -> int:
