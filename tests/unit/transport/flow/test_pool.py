@@ -31,6 +31,13 @@ def test_a_claim_above_the_budget_runs_alone_but_smaller_ones_of_others_pass(han
     assert second.is_granted
 
 
+def test_an_empty_pool_grants_one_claim_even_if_the_reserve_is_exhausted(hand):
+    hand.budget.common.responses.add(400 * MIB)
+    assert hand.budget.reserve.is_exhausted
+
+    assert [bool(lists(hand).try_claim(3 * MIB)) for _ in range(2)] == [True, False]
+
+
 def flood(hand, kind, size, connections=1000):
     """Claim more than the member has, and keep it. Return the accounts."""
     accounts = [getattr(hand.budget.open_accounts("a:1"), kind) for _ in range(connections)]
