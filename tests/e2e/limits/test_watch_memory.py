@@ -10,8 +10,10 @@ from typing import Final
 
 import pytest
 
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
-from tests.e2e.member.test_range_stream import address_of, resident_bytes
+from etcdkit.state.watch.unsynced import STEP_BYTES_MAX
+from tests.e2e.member.test_range_stream import address_of, resident_bytes, stream_bytes_max
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_client
@@ -23,13 +25,14 @@ VALUE_BYTES: Final = 1_000_000
 # Each would have a message or two of a megabyte in memory.
 STREAMS: Final = 500
 STALLED: Final = 40
-# What streams may take of the budget and the reserve, what is made in a turn, and what was read lately.
-MEMORY_BYTES_MAX: Final = 128 * 1024 * 1024
+PLAN: Final = MemoryPlan(128 << 20)
+# The streams, what is made in a turn, and the honest client's puts in the log and in a write buffer.
+MEMORY_BYTES_MAX: Final = stream_bytes_max(PLAN) + STEP_BYTES_MAX + PLAN.catchup_log_bytes + PLAN.write_buffer_bytes
 
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[RunningEtcd]:
-    flags = [f"--memory-budget-bytes={MEMORY_BYTES_MAX // 2}"]
+    flags = [f"--memory-budget-bytes={PLAN.budget_bytes}"]
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as running:
         with patient_client([running.endpoint]) as client:
             for number in range(VALUES):

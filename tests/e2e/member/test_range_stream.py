@@ -15,6 +15,7 @@ from typing import Final
 import pytest
 
 from etcdkit.base.errors import UNIMPLEMENTED, Compacted, EtcdError
+from etcdkit.base.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
 from tests.ours import ours_binary
@@ -30,16 +31,15 @@ READERS: Final = 32
 # What so many stalled readers may cost: a message each, and what HTTP/2 and the sockets hold of it. Whole answers would
 # be 2 GiB.
 MEMORY_BYTES_MAX: Final = READERS * 3 * 1024 * 1024
-# Half-read streams of one connection, each of which would have a message of 256 KiB in memory; and what the 32 MiB that
-# may be queued for a connection cost, all told.
-STREAMS: Final = 1000
-CONNECTION_BYTES_MAX: Final = 96 * 1024 * 1024
+# Half-read streams of one connection, each of which would have a message of 256 KiB in memory.
+STREAMS: Final = 2000
+PLAN: Final = MemoryPlan(256 << 20)
 REQUEST: Final = pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString()
 
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    flags = [f"--memory-budget-bytes={48 << 20}"]  # streams may borrow about as much from the reserve
+    flags = [f"--memory-budget-bytes={PLAN.budget_bytes}"]
     with start_reference_etcd(tmp_path_factory.mktemp("range"), binary=ours_binary("etcd"), flags=flags) as running:
         with patient_client([running.endpoint]) as client:
             for number in range(VALUES):
@@ -51,6 +51,11 @@ def resident_bytes(pid: int) -> int:
     found = re.search(r"VmRSS:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
     assert found is not None
     return int(found[1]) * 1024
+
+
+def stream_bytes_max(plan):
+    """Return what stalled streams may cost: their pool, two thirds of the reserve, and the values that were read."""
+    return plan.pool_bytes["streams"] + 2 * plan.reserve_bytes // 3 + VALUE_CACHE_BYTES
 
 
 def address_of(server: RunningEtcd) -> tuple[str, int]:
@@ -124,7 +129,7 @@ def test_streams_of_one_connection_that_stall_cost_what_a_connection_may(server:
             client.maintenance.status()
         grown = resident_bytes(server.pid) - before
 
-        assert grown < CONNECTION_BYTES_MAX, f"{grown / 1e6:.0f} MB for {STREAMS} streams"
+        assert grown < stream_bytes_max(PLAN) < STREAMS * VALUE_BYTES, f"{grown / 1e6:.0f} MB for {STREAMS} streams"
         assert sum(len(part.kvs) for part in client.kv.get_stream(b"k", limit=8, prefix=True)) == 8  # others are served
 
 
