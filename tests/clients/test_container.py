@@ -39,7 +39,8 @@ KEEP_ACCESS: Final = (
 REPORT: Final = """
 import json, os, site, sys
 def etcd():
-    print(json.dumps([os.getuid(), os.environ.get("ETCD_DATA_DIR"), sys.argv[1:]]))
+    data_dir = os.environ.get("ETCD_DATA_DIR") or os.environ.get("ETCDKIT_DEFAULT_DATA_DIR")
+    print(json.dumps([os.getuid(), data_dir and os.path.abspath(data_dir), sys.argv[1:]]))
 site.addsitedir(PACKAGES)
 sys.modules["etcdkit.cli.programs"] = sys.modules[__name__]
 """
@@ -84,9 +85,10 @@ def test_what_the_build_needs_is_copied(tmp_path: Path) -> None:
 
 def finish_image(folder: Path) -> dict[str, str]:
     """Carry out the steps after the installation; return the image's variables."""
-    launcher = folder / "source/contrib/container/etcd"
-    launcher.write_text(here(launcher.read_text(), folder).replace('USER = "etcdkit"', f'USER = "{USER}"'))
-    launcher.write_text(launcher.read_text().replace('"/var/lib/etcd"', f'"{folder}/upstream"'))
+    for file in filter(Path.is_file, (folder / "source/contrib/container").iterdir()):
+        text = here(file.read_text(), folder).replace('USER = "etcdkit"', f'USER = "{USER}"')
+        text = text.replace('"/var/lib/etcd"', f'"{folder}/upstream"').replace('Path("/")', f'Path("{folder}")')
+        file.write_text(text)
     for path in (STATE, LINKS, LIBRARY):
         Path(here(path, folder)).mkdir(parents=True)
     Path(here(f"{LIBRARY}/standard.py", folder)).touch()
@@ -140,11 +142,11 @@ def image(tmp_path):
 
 
 def start(image, *flags, before=(), program=f"{LINKS}/etcd", **variables):
-    """Return the member's user, its ETCD_DATA_DIR, and the warnings."""
+    """Return the member's user, the data directory in its variables, and the warnings."""
     command = [*before, here(program, image), *flags]
     environment = clean_environment(variables)
     done = subprocess.run(
-        command, env=environment, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=True
+        command, env=environment, cwd=image, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=True
     )
     user, data_dir, given = json.loads(done.stdout)
     assert given == list(flags)
@@ -172,13 +174,35 @@ def test_upstreams_directory_is_the_default_only_with_data_or_as_a_volume(image)
     assert start(image, "--name=x", before=mounted("ro"))[1] == ours
     assert start(image, "--name=x", before=mounted("rw"))[1] == upstreams
 
-    os.mkdir(upstreams)
+    os.makedirs(f"{upstreams}/member")
     assert start(image, ETCD_NAME="x")[1] == upstreams
 
     os.mkdir(ours)
+    assert start(image, "--name=x")[1] == upstreams
+
+    os.mkdir(f"{ours}/member")
     assert start(image, "--name=x", before=mounted("rw"))[1] == ours
     _, data_dir, warning = start(image, "--name", "x")
     assert data_dir == ours and upstreams in warning
+
+
+def test_a_configuration_file_without_a_data_directory_gets_the_volume_or_existing_data(image):
+    (image / "etcd.yaml").write_text("name: x\ndata-dir:\n")
+    assert start(image, "--config-file=etcd.yaml")[1] == here(f"{STATE}/data", image)
+
+    for folder in (image / "upstream/x.etcd", image / "x.etcd"):
+        (folder / "member").mkdir(parents=True)
+        assert start(image, ETCD_CONFIG_FILE="etcd.yaml")[1] == str(folder)
+
+
+def test_a_relative_data_directory_is_where_its_data_is(image):
+    (image / "upstream").mkdir()
+    (image / "data").mkdir()
+    assert start(image, ETCD_DATA_DIR="data")[1] == f"{image}/data"
+
+    for folder in (image / "upstream/data", image / "data"):
+        (folder / "member").mkdir(parents=True)
+        assert start(image, ETCD_DATA_DIR="data")[1] == str(folder)
 
 
 def test_the_entrypoint_takes_a_command_line_or_the_arguments_of_etcd(image):

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import shutil
 
 import pytest
 
 from etcdkit import Client
+from tests.clients.machine import go_etcd
 from tests.deploy.image import IMAGE, build_image
+from tests.deploy.released import install_programs
 from tests.deploy.sandbox import sandbox
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import REPOSITORY, start_reference_etcd
@@ -60,14 +63,75 @@ def test_a_member_keeps_its_data_in_the_volume_with_each_form_of_command_line(ho
     assert stop(host, member) == 0
 
 
-@pytest.mark.parametrize("words", [[], ["etcd"], ["etcd", "--data-dir=x.etcd"]])
-def test_the_working_directory_of_upstream_is_taken_over(host, tmp_path, words):
-    with start_reference_etcd(tmp_path, name="x") as upstream, Client(upstream.endpoint) as client:
-        client.put("key", "of upstream", timeout=PATIENCE_SECONDS)
+@pytest.fixture(scope="module")
+def old_data(tmp_path_factory):
+    """A data directory of each old image's program."""
+    folder = tmp_path_factory.mktemp("old")
+    for old, programs in {"3.5": go_etcd("3.5.36"), "3.7": go_etcd("3.7.4"), "0.7.0": install_programs()}.items():
+        member = start_reference_etcd(folder, name="x", binary=programs / "etcd", data_dir=folder / old)
+        with member, Client(member.endpoint) as client:
+            client.put("key", old, timeout=PATIENCE_SECONDS)
+    return folder
 
-    member = host.run("podman", "run", "-d", f"--volume={tmp_path}:/var/lib/etcd", IMAGE, *words, "--name=x")
 
-    assert ctl(host, member, "get", "key") == "key\nof upstream"
+# The old images, the place of the volume, the data's folder in it, and the command. --entrypoint is a pod's `command`.
+SETUPS = [
+    ("3.5 3.7 0.7.0", "/var/lib/etcd", "x.etcd", "IMAGE"),
+    ("3.5 3.7 0.7.0", "/var/lib/etcd", "data", "IMAGE /usr/local/bin/etcd --data-dir=data"),
+    ("3.5 3.7", "/var/lib/etcd", "x.etcd", "--env=ETCD_CONFIG_FILE=/conf/etcd.yaml IMAGE"),
+    ("3.5 3.7", "/var/lib/etcd", "x.etcd", "--entrypoint=etcd IMAGE --config-file=/conf/etcd.yaml"),
+    ("3.5 3.7", "/var/lib/etcd", "data", "--entrypoint=etcd IMAGE --data-dir=data"),
+    ("3.5 3.7", "/data", "x.etcd", "--workdir=/data IMAGE"),
+    ("3.5", "/x.etcd", ".", "IMAGE etcd"),
+    ("3.5 0.7.0", "/data", ".", "--tmpfs=/var/lib/etcd IMAGE --data-dir=data"),
+    ("0.7.0", "/x.etcd", ".", "--tmpfs=/var/lib/etcd IMAGE --config-file=conf/etcd.yaml"),
+    ("0.7.0", "/var/lib/etcdkit", "data", "IMAGE"),
+    ("0.7.0", "/var/lib/etcdkit", "data", "IMAGE --config-file=conf/etcd.yaml"),
+]
+
+
+@pytest.mark.parametrize(
+    ("old", "place", "folder", "command"), [(old, *rest) for olds, *rest in SETUPS for old in [*olds.split(), "empty"]]
+)
+def test_the_volume_of_an_old_image_is_used(host, old_data, tmp_path, old, place, folder, command):
+    volume = tmp_path / "volume"
+    volume.mkdir()
+    if old != "empty":
+        shutil.copytree(old_data / old, volume / folder, dirs_exist_ok=True)
+    (tmp_path / "etcd.yaml").write_text("name: x\ndata-dir:\n")
+    options = (f"--volume={volume}:{place}", f"--volume={tmp_path}/etcd.yaml:/conf/etcd.yaml", "--env=ETCD_NAME=x")
+
+    member = host.run("podman", "run", "--detach", "--network=none", *options, *command.replace("IMAGE", IMAGE).split())
+
+    assert ctl(host, member, "get", "key") == ("" if old == "empty" else f"key\n{old}")
+    assert stop(host, member) == 0
+    assert (volume / folder / "member/wal").is_dir()
+
+
+@pytest.mark.parametrize(("place", "folder"), [("/bitnami/etcd", "/data"), ("/var/lib/etcd", ""), ("/my data", "")])
+def test_no_member_starts_empty_beside_data_in_another_place(host, old_data, tmp_path, place, folder):
+    shutil.copytree(old_data / "3.5", f"{tmp_path}/volume{folder}")
+    start = ("podman", "run", "--detach", "--network=none", f"--volume={tmp_path}/volume:{place}", IMAGE)
+
+    member = host.run(*start)
+    assert host.run("podman", "wait", member, timeout=PATIENCE_SECONDS) == "1"
+    assert f"{place}{folder} has data" in host.run("sh", "-c", f"podman logs {member} 2>&1")
+
+    member = host.run(*start, f"--data-dir={place}{folder}")
+    assert ctl(host, member, "get", "key") == "key\n3.5"
+    assert stop(host, member) == 0
+
+
+def test_the_tools_resolve_paths_in_upstreams_directory_and_below_the_root(host, tmp_path):
+    (tmp_path / "other").mkdir()
+    volumes = (f"--volume={tmp_path}:/var/lib/etcd", f"--volume={tmp_path}/other:/backup")
+    member = host.run("podman", "run", "--detach", "--network=none", *volumes, IMAGE)
+
+    ctl(host, member, "snapshot", "save", "first.db")
+    ctl(host, member, "snapshot", "save", "backup/second.db")
+    host.run("podman", "exec", member, "etcdutl", "snapshot", "restore", "/backup/second.db", "--data-dir=restored")
+
+    assert all((tmp_path / name).exists() for name in ("first.db", "other/second.db", "restored/member"))
     assert stop(host, member) == 0
 
 

@@ -38,6 +38,8 @@ EXIT_OK: Final = 0
 EXIT_REFUSED: Final = 1
 EXIT_USAGE: Final = 2
 DISK_ERRORS: Final = (errno.EIO, errno.EROFS, errno.EDQUOT)
+# The image's launcher sets this. Unlike ETCD_DATA_DIR, it also applies beside a configuration file.
+DEFAULT_DATA_DIR_VARIABLE: Final = "ETCDKIT_DEFAULT_DATA_DIR"
 
 # Only the owner has access, as in etcd.
 DATA_DIRECTORY_MODE: Final = 0o700
@@ -90,6 +92,8 @@ def prepare(arguments: Sequence[str], environment: Mapping[str, str]) -> Prepare
     for text, fields in parsed.warnings:
         log_warn(log, text, **fields)
     _log_overridden(config, log)
+    if not config.data_dir:
+        config = dataclasses.replace(config, data_dir=environment.get(DEFAULT_DATA_DIR_VARIABLE, ""))
     try:
         return Prepared(_check(config, arguments, log, path=_file_name(parsed, environment)), log)
     except BaseException:
