@@ -5,6 +5,8 @@ image:
   pullPolicy: ""
   pullSecrets: []
 
+fullnameOverride: ""  # it cannot be changed later
+
 members: 3
 resources: {cpu: 1, memory: 1Gi}
 storage: {size: 10Gi, className: ""}
@@ -13,6 +15,11 @@ placement:
   spreadBy: kubernetes.io/hostname
   nodeSelector: {}
   tolerations: []
+
+podLabels: {}
+podAnnotations: {}
+priorityClassName: ""
+omitUserId: false  # for OpenShift, which assigns the user and the groups
 
 # Flags of etcd, without the dashes. An empty string omits a flag.
 flags:

@@ -22,8 +22,8 @@ def need_helm():
     return need("helm", lambda: find_program("helm") or shutil.which(REPOSITORY / ".clients/helm/bin/helm"))
 
 
-def run_helm(*arguments, values):
-    command = [need_helm(), *arguments, CHART, "--values=-"]
+def run_helm(*arguments, values, chart=CHART):
+    command = [need_helm(), *arguments, chart, "--values=-"]
     text = json.dumps({"image": {"name": "etcdkit"}} | values)
     done = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
     if done.returncode:

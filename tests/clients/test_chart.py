@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -30,6 +32,10 @@ EVERYTHING = {
     "storage": {"size": "20Gi", "className": "fast"},
     "placement": {"spreadBy": "zone", "nodeSelector": {"disk": "ssd"}, "tolerations": [{"key": "store"}]},
     "flags": {"quota-backend-bytes": 4 << 30, "max-snapshots": 0, "log-outputs": "a: #b", "enable-v2": ""},
+    "podLabels": {"team": "true"},
+    "podAnnotations": {"note": "a: #b"},
+    "priorityClassName": "high",
+    "omitUserId": True,
     "tlsSecret": "tls",
     "passwordSecret": "root",
     "networkPolicy": {"enabled": True, "clients": [CLIENT]},
@@ -58,8 +64,12 @@ def test_the_manifests_are_rendered_from_the_chart():
     assert read_manifests() == render(values), "run tools/render_chart.sh"
 
 
-def test_the_manifests_change_nothing_in_a_cluster_of_the_released_ones():
-    assert read_manifests() == read_objects((REPOSITORY / "tests/deploy/statefulset-0.6.yaml").read_text())
+def test_the_manifests_add_only_the_checks_to_a_cluster_of_the_released_ones():
+    objects = read_manifests()
+    del objects["StatefulSet/etcd"]["metadata"]["annotations"]
+    del pod_of(objects["StatefulSet/etcd"])["containers"][0]["command"]
+
+    assert objects == read_objects((REPOSITORY / "tests/deploy/statefulset-0.6.yaml").read_text())
 
 
 @pytest.mark.parametrize("values", [{}, EVERYTHING, EVERYTHING | {"stopped": True}])
@@ -96,6 +106,71 @@ def test_values_reach_the_pods_unchanged(everything):
         assert (pod["nodeSelector"], pod["tolerations"]) == ({"disk": "ssd"}, [{"key": "store"}])
         assert pod["imagePullSecrets"] == [{"name": "registry"}]
         assert pod["containers"][0]["image"] == "localhost:5000/etcdkit:1"
+        assert pod["priorityClassName"] == "high"
+        assert not pod["securityContext"].keys() & {"runAsUser", "runAsGroup", "fsGroup"}
+    for workload in (statefulset, everything["Deployment/cart-etcd-backup"]):
+        labels = workload["spec"]["selector"]["matchLabels"] | {"team": "true"}
+        assert workload["spec"]["template"]["metadata"] == {"labels": labels, "annotations": {"note": "a: #b"}}
+
+
+def test_values_that_an_installed_release_lacks_have_their_defaults():
+    added = ("fullnameOverride", "podLabels", "podAnnotations", "priorityClassName", "omitUserId")
+
+    assert render(dict.fromkeys(added)) == render({})
+
+
+def test_a_copy_under_an_alias_keeps_its_name_and_a_second_alias_needs_another(tmp_path):
+    shutil.copytree(CHART, tmp_path / "charts/etcdkit", symlinks=True)
+
+    def list_clusters(**aliases):
+        dependencies = [{"name": "etcdkit", "version": "*", "alias": alias} for alias in aliases]
+        parent = {"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": dependencies}
+        (tmp_path / "Chart.yaml").write_text(yaml.dump(parent))
+        values = {alias: {"image": {"name": "etcdkit"}, "fullnameOverride": name} for alias, name in aliases.items()}
+        objects = read_objects(run_helm("template", "shop", values=values, chart=tmp_path))
+        return {each["metadata"]["name"] for each in objects.values() if each["kind"] == "StatefulSet"}
+
+    assert list_clusters(routes="") == {"shop-etcd"}
+    assert list_clusters(routes="", locks="locks") == {"shop-etcd", "locks"}
+    with pytest.raises(Refused, match="both have the name shop-etcd: set fullnameOverride"):
+        list_clusters(routes="", locks="")
+
+
+def test_the_notes_say_how_to_wait_or_that_the_members_are_stopped():
+    for stopped, text in ((False, "readyReplicas}'=3"), (True, "with stopped=true")):
+        output = run_helm("install", "--dry-run=client", "etcd", values={"stopped": stopped})
+        assert text in output.partition("\nNOTES:")[2]
+
+
+@pytest.mark.parametrize(
+    ("result", "age_hours", "is_ready"),
+    [(1, 12, True), (1, 14, False), (0, 0, False), (None, 5, True), (None, 7, False)],
+)
+def test_the_backup_pod_is_ready_with_a_recent_archive_and_no_failure(
+    everything, tmp_path, result, age_hours, is_ready
+):
+    (tmp_path / "archive.db").touch()
+    os.utime(tmp_path / "archive.db", (0, time.time() - 3600 * age_hours))
+    if result is not None:
+        (tmp_path / "backup.txt").write_text(f"etcd_backup_last_attempt_successful {result}\n")
+    probe = pod_of(everything["Deployment/cart-etcd-backup"])["containers"][0]["readinessProbe"]["exec"]["command"]
+
+    code = subprocess.call([re.sub("/tmp/metrics|/data/cart-etcd", str(tmp_path), word) for word in probe])
+
+    assert (code == 0) == is_ready
+
+
+def test_the_alerts_count_members_of_any_name_but_not_the_backup_pod():
+    objects = render(EVERYTHING | {"fullnameOverride": "store"})
+    jobs = []
+    for kind, name in (("StatefulSet", "store"), ("Deployment", "store-backup")):
+        monitor, workload = objects[f"PodMonitor/{name}"]["spec"], objects[f"{kind}/{name}"]
+        (endpoint,) = monitor["podMetricsEndpoints"]
+        assert monitor["selector"] == workload["spec"]["selector"]
+        assert endpoint["port"] == pod_of(workload)["containers"][-1]["ports"][0]["name"]
+        jobs += [rule["replacement"] for rule in endpoint["relabelings"] if rule["targetLabel"] == "job"]
+
+    assert jobs == ["shop/store-etcd", "backup"]
 
 
 @pytest.mark.parametrize("secret", [b"secret", b"\xef\xbb\xbf a:\xc3\xa9 \r\nmore\r\n"])
@@ -103,7 +178,11 @@ def test_the_backup_reads_the_password_as_a_joining_member_does(everything, tmp_
     file = tmp_path / "password"
     file.write_bytes(secret)
     script = pod_of(everything["Deployment/cart-etcd-backup"])["containers"][0]["command"][-1]
-    login = script.replace("/secrets/root/password", str(file)).partition("exec etcdctl")[0]
+    login = (
+        script.replace("/tmp/metrics", str(tmp_path))
+        .replace("/secrets/root/password", str(file))
+        .partition("exec etcdctl")[0]
+    )
 
     user = subprocess.check_output(["sh", "-c", f"{login}printenv ETCDCTL_USER"])
 
@@ -134,7 +213,9 @@ def test_prometheus_gets_the_metrics_port_and_the_shipped_alerts():
     assert monitor["spec"]["selector"] == statefulset["spec"]["selector"]
     assert monitor["spec"]["podMetricsEndpoints"][0]["port"] == port["name"]
     assert f"--listen-metrics-urls=http://0.0.0.0:{port['containerPort']}" in member["args"]
-    assert rules["spec"] == yaml.safe_load((REPOSITORY / "contrib/prometheus/alerts.yml").read_text())
+    assert rules["spec"] == yaml.safe_load((REPOSITORY / "contrib/prometheus/alerts.yml").read_text()), (
+        "run tools/render_chart.sh"
+    )
     assert monitor["metadata"]["labels"] == rules["metadata"]["labels"] == {"release": "monitoring"}
 
 
@@ -142,6 +223,7 @@ def test_prometheus_gets_the_metrics_port_and_the_shipped_alerts():
     ("values", "named"),
     [
         ({"image": {}}, "set image.name"),
+        ({"podLabels": {"app": "mine"}}, "podLabels.app"),
         ({"members": 2}, "members"),
         ({"password": "secret"}, "password"),
         ({"resources": {"memory": "512m"}}, "memory"),

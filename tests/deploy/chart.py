@@ -9,6 +9,7 @@ from tests.clients.helm import need_helm
 from tests.deploy.image import IMAGE
 from tests.deploy.statefulset import StatefulSet
 from tests.e2e.page_blocks import shell_blocks
+from tests.patience import wait_until
 from tests.reference import REPOSITORY
 
 PAGE = "docs/deploy/helm.md"
@@ -60,6 +61,12 @@ class Release(StatefulSet):
 
     def upgrade(self, setting):
         self.shell(f"helm upgrade etcd contrib/helm --reuse-values --set {setting} 2>&1")
+
+    def ctl_in_pod(self, *arguments, pod="etcd-0"):
+        return self.kubectl("exec", pod, "--", "etcdctl", "--dial-timeout=1m", "--command-timeout=1m", *arguments)
+
+    def wait_logged(self, pod, text):
+        wait_until(lambda: text in self.kubectl("logs", pod), text, ignoring=AssertionError, pause_seconds=3)
 
     def ask_peer_port(self, pod):
         """Return whether the port answers the holder of the last issued certificate."""

@@ -20,7 +20,7 @@ from tests.reference import reference_binary
 
 ADDRESS, POD_NETWORK, SERVICE_NETWORK = "10.50.0.1", "10.50.0.0/24", "10.51.0.0/24"
 KUBECONFIG = "--kubeconfig=.kube/config"
-VOLUMES = 16
+VOLUMES = 32
 # In a container, a process may not lower this.
 OOM_SCORE = int(Path("/proc/self/oom_score_adj").read_text())
 

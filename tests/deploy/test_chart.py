@@ -63,7 +63,7 @@ def restore_backup(release):
     release.follow("Backups")
     release.ctl("put", "marker", "not saved")
 
-    release.shell(*shell_blocks(PAGE, "Restore"))
+    release.shell("".join(shell_blocks(PAGE, "Restore")))
     release.forget_writes(began, time.monotonic())
     release.wait_ready()
 
@@ -106,16 +106,12 @@ def test_one_member_waits_for_its_password_and_grows_to_five(release):
     release.size = 1
     release.shell("echo >password\n" + shell_blocks(PAGE, "Install")[0])
 
-    def count_failed_probes():
-        events = json.loads(release.kubectl("get", "events", "--output=json"))["items"]
-        return sum(event["count"] for event in events if "empty password" in event["message"])
-
-    wait_until(lambda: count_failed_probes() >= 3, pause_seconds=5)
+    release.wait_logged("etcd-0", "No member is started: the password has 0 bytes")
     endpoints = ("get", "endpointslices", "--selector=kubernetes.io/service-name=etcd-client")
     assert release.kubectl(*endpoints, "--output=jsonpath={..conditions.ready}") == "false"
 
     release.kubectl("patch", "secret", "etcd-root", "--patch", json.dumps({"stringData": {"password": PASSWORD}}))
-    release.wait_ready()
+    release.run_script("kubectl delete pod etcd-0")
     check_needs_password(release)
     release.start_writer("etcd-client")
 
@@ -136,7 +132,7 @@ def test_a_restore_cannot_end_beside_the_claim_of_a_dropped_member(release):
     release.prepare_secrets()
     release.write_values({"members": 1})
     release.size = 1
-    release.follow("Install")
+    release.run_script(shell_blocks(PAGE, "Install")[0])
     release.create_claim("data-etcd-2")
     release.upgrade("flags.log-level=warn")
 
@@ -150,6 +146,29 @@ def test_a_restore_cannot_end_beside_the_claim_of_a_dropped_member(release):
     release.start_writer("etcd-client")
     release.check_writes()
     check_needs_password(release)
+
+
+def test_the_backup_pod_and_its_metrics_show_a_volume_that_takes_no_writes(release):
+    release.create_claim("archives")
+    release.write_values(
+        {"members": 1, "backup": {"claim": "archives", "every": "5s"}, "prometheus": {"monitor": True}}
+    )
+    # The node has no Prometheus Operator.
+    parts = "--show-only=templates/{services,statefulset,backup}.yaml"
+    release.shell(f"helm template etcd contrib/helm -f etcd.yaml --set image.name=$IMAGE {parts} | kubectl create -f-")
+
+    def check(is_ready):
+        release.kubectl("wait", "pods", "-lapp=etcd-backup", f"--for=condition=Ready={is_ready}", "--timeout=4m")
+        address = release.kubectl("get", "pods", "-lapp=etcd-backup", "--output=jsonpath={..podIP}")
+        page = release.shell(f"curl --silent --include http://{address}:2381/backup.txt")
+        assert "text/plain" in page
+        assert f"\netcd_backup_last_attempt_successful {int(is_ready)}" in page
+
+    release.kubectl("rollout", "status", "deploy/etcd-backup", "--timeout=4m")
+    check(is_ready=True)
+    for mode, is_ready in (("500", False), ("700", True)):
+        release.kubectl("exec", "deploy/etcd-backup", "--", "chmod", mode, "/data/etcd")
+        check(is_ready)
 
 
 def test_a_cluster_from_the_released_files_keeps_its_data(release):

@@ -12,7 +12,9 @@ if __name__ == "__main__":
     access = {}
     if ca := os.environ.get("ETCDCTL_CACERT"):
         Path(ca).write_text(os.environ["CA"])
-        access = {"ca": ca, "user": os.environ["ETCDCTL_USER"], "password": os.environ["ETCDCTL_PASSWORD"]}
+        access["ca"] = ca
+    if user := os.environ.get("ETCDCTL_USER"):
+        access |= {"user": user, "password": os.environ["ETCDCTL_PASSWORD"]}
     with Client(sys.argv[1], timeout=2, **access) as client:
         for number in itertools.count():
             try:

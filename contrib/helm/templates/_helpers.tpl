@@ -1,6 +1,10 @@
 {{/* The alerts find a job by the word etcd. It also sets these objects apart from those of a parent chart. */}}
 {{- define "etcdkit.name" -}}
-{{ .Release.Name }}{{ if not (contains "etcd" .Release.Name) }}-etcd{{ end }}
+{{- if .Values.fullnameOverride }}
+{{- .Values.fullnameOverride }}
+{{- else }}
+{{- .Release.Name }}{{ if not (contains "etcd" .Release.Name) }}-etcd{{ end }}
+{{- end }}
 {{- end }}
 
 {{- define "etcdkit.scheme" -}}
@@ -12,16 +16,32 @@
 {{- end }}
 
 {{/* The rest is common to the pods of the members and of the backups. */}}
+{{- define "etcdkit.podMetadata" -}}
+labels:
+  app: {{ .app }}
+  {{- with .Values.podLabels }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- with .Values.podAnnotations }}
+annotations: {{ toJson . }}
+{{- end }}
+{{- end }}
+
 {{- define "etcdkit.pod" -}}
 enableServiceLinks: false  # their variables begin with ETCD_
 automountServiceAccountToken: false
 securityContext:
   runAsNonRoot: true
+  {{- if not .Values.omitUserId }}
   runAsUser: 999  # the image's user etcdkit
   runAsGroup: 999
   fsGroup: 999
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
@@ -36,7 +56,7 @@ tolerations: {{ toJson . }}
 {{- end }}
 {{- end }}
 
-{{- define "etcdkit.container" -}}
+{{- define "etcdkit.image" -}}
 image: {{ required "set image.name to your build of contrib/Containerfile" .Values.image.name }}
 {{- with .Values.image.pullPolicy }}
 imagePullPolicy: {{ . }}
@@ -45,6 +65,10 @@ securityContext:
   allowPrivilegeEscalation: false
   capabilities: {drop: [ALL]}
   readOnlyRootFilesystem: true
+{{- end }}
+
+{{- define "etcdkit.container" -}}
+{{ include "etcdkit.image" . }}
 volumeMounts:
   - {name: data, mountPath: /data}
   - {name: tmp, mountPath: /tmp}

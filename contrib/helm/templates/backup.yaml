@@ -1,5 +1,6 @@
 {{- $name := include "etcdkit.name" . -}}
 {{- if .Values.backup.claim -}}
+{{- $seconds := toDate "2006Z07" "1970Z" | mustDateModify .Values.backup.every | unixEpoch -}}
 # Not a CronJob: archives can be copied only out of a pod that runs.
 apiVersion: apps/v1
 kind: Deployment
@@ -8,7 +9,8 @@ spec:
   strategy: {type: Recreate}  # a folder has one archiver
   selector: {matchLabels: {app: {{ $name }}-backup}}
   template:
-    metadata: {labels: {app: {{ $name }}-backup}}
+    metadata:
+      {{- include "etcdkit.podMetadata" (dict "app" (print $name "-backup") "Values" .Values) | nindent 6 }}
     spec:
       {{- include "etcdkit.pod" . | nindent 6 }}
       containers:
@@ -24,16 +26,38 @@ spec:
             - sh
             - -c
             - |
+              mkdir -p /tmp/metrics  # not on the archives' volume, which may be full or read-only
               {{- if .Values.passwordSecret }}
               export ETCDCTL_USER="root:$(head -n 1 /secrets/root/password | tr -d '\r' | sed 's/^\xef\xbb\xbf//')"
               {{- end }}
-              exec etcdctl snapshot save --every={{ .Values.backup.every }} --keep={{ int .Values.backup.keep }} /data/{{ $name }}
+              exec etcdctl snapshot save --every={{ .Values.backup.every }} --keep={{ int .Values.backup.keep }} \
+                --metrics-file=/tmp/metrics/backup.txt /data/{{ $name }}
           resources:
             requests: {cpu: 50m, memory: 128Mi}
             limits: {memory: {{ .Values.resources.memory }}}
           readinessProbe:
-            exec: {command: [grep, -q, "^etcd_backup_last_attempt_successful 1", /data/{{ $name }}/etcd_backup.prom]}
+            exec:
+              command:
+                - sh
+                - -ec
+                - |
+                  seconds={{ $seconds }}  # before its first attempt, the pod is ready if none is due
+                  if [ -e /tmp/metrics/backup.txt ]; then
+                    grep -q "^etcd_backup_last_attempt_successful 1" /tmp/metrics/backup.txt
+                    seconds={{ add (mul 2 $seconds) 3600 }}  # an attempt that hangs shows only in the archives' age
+                  fi
+                  find /data/{{ $name }} -name "*.db" -newermt "$seconds seconds ago" | grep -q .
             timeoutSeconds: 5
+        {{- if .Values.prometheus.monitor }}
+        - name: metrics
+          {{- include "etcdkit.image" . | nindent 10 }}
+          volumeMounts: [{name: tmp, mountPath: /tmp, readOnly: true}]
+          command: [sh, -c, "trap exit TERM; python -m http.server --directory /tmp/metrics 2381 & wait $!"]
+          ports: [{name: metrics, containerPort: 2381}]
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: 64Mi}
+        {{- end }}
       volumes:
         - {name: data, persistentVolumeClaim: {claimName: {{ quote .Values.backup.claim }}}}
         {{- include "etcdkit.volumes" . | nindent 8 }}

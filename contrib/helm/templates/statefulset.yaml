@@ -7,7 +7,7 @@ spec: {maxUnavailable: 1, selector: {matchLabels: {app: {{ $name }}}}}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: {{ $name }}}
+metadata: {name: {{ $name }}, annotations: {etcdkit/chart: {{ quote .Chart.Name }}}}
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.members }}
@@ -15,7 +15,8 @@ spec:
   updateStrategy: {type: OnDelete}  # with Parallel, a rolling update can stop a second member while one is down
   selector: {matchLabels: {app: {{ $name }}}}
   template:
-    metadata: {labels: {app: {{ $name }}}}
+    metadata:
+      {{- include "etcdkit.podMetadata" (dict "app" $name "Values" .Values) | nindent 6 }}
     spec:
       {{- include "etcdkit.pod" . | nindent 6 }}
       {{- with .Values.placement.spreadBy }}
@@ -38,7 +39,19 @@ spec:
             # A restore needs these, so it fails in a pod that runs a member.
             - {name: PEER_URL, value: "{{ $scheme }}://$(POD).{{ $name }}:2380"}
             - {name: MEMBERS, value: "{{ include "etcdkit.initialCluster" . }}"}
-          command: [sh, -c, "trap exit TERM; sleep infinity & wait", stopped]
+          command:
+            - sh
+            - -c
+            - |
+              echo "No member runs here, because of stopped=true. To start it, set stopped=false, and delete this pod."
+              trap exit TERM; sleep infinity & wait
+            - stopped
+          {{- else }}
+          command:
+            - python
+            - -c
+            - |
+              {{- .Files.Get "files/start_member.py" | trim | nindent 14 }}
           {{- end }}
           args:
             {{- include "etcdkit.flags" . | nindent 12 }}

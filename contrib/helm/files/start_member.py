@@ -1,0 +1,133 @@
+"""Starts etcd with these arguments, unless that would hide data, revive an old cluster, or leave the cluster open."""
+
+# The image may be older or newer than this script, so it uses only the standard library and the programs.
+import argparse
+import http.client
+import json
+import os
+import signal
+import ssl
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import NamedTuple, NoReturn
+from urllib.parse import urlsplit
+
+PASSWORD_BYTES_MAX = 72  # of bcrypt
+ASK_SECONDS_MAX = 5
+# DNS caches usually keep a pod's old address for 30 seconds. The wait must end: a quorum needs no particular member.
+WAIT_SECONDS_MAX = 60
+FLAGS = "name data-dir initial-cluster auto-join-password-file peer-cert-file peer-key-file peer-trusted-ca-file"
+
+
+class Answer(NamedTuple):
+    cluster_id: str  # empty if the peer has no data
+    names: list[str]
+
+
+def refuse(text: str, chapter: str) -> NoReturn:
+    sys.exit(f'No member is started: {text}. See "{chapter}" in docs/deploy/helm.md.')
+
+
+def check_password(file: Path) -> None:
+    password = file.read_bytes().removeprefix(b"\xef\xbb\xbf").partition(b"\n")[0].rstrip(b"\r")
+    if not 0 < len(password) <= PASSWORD_BYTES_MAX:
+        text = f"the password has {len(password)} bytes, but must have 1 to {PASSWORD_BYTES_MAX}"
+        refuse(f"{text}. Correct the Secret", "Authentication")
+    if b"\0" in password:
+        refuse("the password has a zero byte. Correct the Secret", "Authentication")
+
+
+def has_data(folder: Path) -> bool:
+    return any(os.path.isdir(folder / "member" / part) for part in ("snap", "wal"))
+
+
+def check_volume(data_dir: Path) -> None:
+    volume = data_dir.parent
+    for folder in (volume, *sorted(volume.glob("*"))):
+        if folder == data_dir or folder.name.startswith(("before-", f"{data_dir.name}.")):
+            continue  # it was moved aside on purpose
+        # Bitnami's folder stays closed to this user on volumes that ignore fsGroup.
+        is_closed = folder == volume / "data" and not os.access(folder, os.X_OK)
+        if is_closed or has_data(folder):
+            text = f"{folder} has data of etcd, but this member uses {data_dir}"
+            if not has_data(data_dir):
+                refuse(f"{text}. Restore that data, or delete the claim to lose it", "From Bitnami's chart")
+            print(f"Warning: {text}.", file=sys.stderr)
+
+
+def ask(url: str, flags: argparse.Namespace) -> Answer | None:
+    try:
+        connection = http.client.HTTPConnection(urlsplit(url).netloc, timeout=ASK_SECONDS_MAX)
+        if url.startswith("https:"):
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname = False  # OpenSSL accepts no wildcard with only one label after it
+            context.load_verify_locations(flags.peer_trusted_ca_file)
+            context.load_cert_chain(flags.peer_cert_file, flags.peer_key_file)
+            connection = http.client.HTTPSConnection(urlsplit(url).netloc, timeout=ASK_SECONDS_MAX, context=context)
+        connection.request("GET", "/members", headers={"Connection": "close"})
+        with connection.getresponse() as response:
+            body = response.read()
+        if response.status == 503 and b"no data" in body:
+            return Answer("", [])
+        return Answer(response.headers["X-Etcd-Cluster-ID"], [each.get("name") for each in json.loads(body)])
+    except (OSError, ValueError, http.client.HTTPException):
+        return None
+
+
+def wait_for_first(first: str, others: list[str], flags: argparse.Namespace) -> Answer | None:
+    """A running member of this cluster ends the wait, too: it has passed the same check."""
+    deadline = time.monotonic() + WAIT_SECONDS_MAX
+    while (answer := ask(first, flags)) is None and time.monotonic() < deadline:
+        if any((other := ask(url, flags)) and flags.name in other.names for url in others):
+            break
+        print(f"Waiting for {first}, to check that this volume is of its cluster.", file=sys.stderr)
+        time.sleep(2)
+    return answer
+
+
+def read_cluster_id(data_dir: Path) -> str:
+    """This reads all data. The result is empty if the log is corrupt."""
+    report = subprocess.check_output(["etcdutl", "inspect", "--write-out=json", data_dir])
+    return str(json.loads(report)["log"].get("cluster_id", ""))
+
+
+def check_cluster(data_dir: Path, flags: argparse.Namespace) -> None:
+    """Claims outlive dropped members, and two can be a quorum of the old cluster. The first member is never dropped."""
+    urls = dict(pair.partition("=")[::2] for pair in flags.initial_cluster.split(","))
+    first = flags.name.rpartition("-")[0] + "-0"
+    if flags.name == first or first not in urls or not has_data(data_dir):
+        return
+    if urls[first].startswith("https:") and not (flags.peer_cert_file and flags.peer_trusted_ca_file):
+        print("Warning: without flags for a peer certificate and CA, the volume is not checked.", file=sys.stderr)
+        return
+    mark = data_dir / "of-another-cluster"  # keeps the refusal while the first member is down
+    others = [url for name, url in urls.items() if name not in (first, flags.name)]
+    if answer := wait_for_first(urls[first], others, flags):
+        is_unlisted = answer.cluster_id and flags.name not in answer.names
+        if is_unlisted and read_cluster_id(data_dir) not in ("", answer.cluster_id):
+            mark.touch()
+        elif mark.exists():
+            mark.unlink()
+    if mark.exists():
+        text = f"this volume is of another cluster than that of {first}"
+        refuse(f"{text}. If {first} has the right data, delete the claim data-{flags.name} and this pod", "Old claims")
+
+
+def main() -> None:
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # process 1 has no default action
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    for name in FLAGS.split():
+        parser.add_argument(f"--{name}", default="")
+    flags, _ = parser.parse_known_args()
+    if os.path.isfile(flags.auto_join_password_file):
+        check_password(Path(flags.auto_join_password_file))
+    if flags.data_dir:
+        check_volume(Path(flags.data_dir))
+        check_cluster(Path(flags.data_dir), flags)
+    os.execvp("etcd", ["etcd", *sys.argv[1:]])
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,84 @@
+"""The checks that a pod of the chart makes before its member starts, on real data directories and members."""
+
+from __future__ import annotations
+
+import runpy
+from argparse import Namespace
+
+import pytest
+
+from tests.clients.helm import CHART
+from tests.clients.test_chart import PROGRAMS
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import free_port, start_reference_etcd
+
+
+@pytest.fixture
+def script(monkeypatch):
+    monkeypatch.setenv("PATH", str(PROGRAMS), prepend=":")
+    names = runpy.run_path(str(CHART / "files/start_member.py"))["main"].__globals__
+    names.update(ASK_SECONDS_MAX=PATIENCE_SECONDS, WAIT_SECONDS_MAX=0)
+    return Namespace(**names, change=names.update)
+
+
+def test_only_a_password_that_can_be_set_is_accepted(script, tmp_path):
+    file = tmp_path / "password"
+    for good in (b"x", b" \xff", b"x" * 72, b"\xef\xbb\xbf" + b"x" * 72 + b"\r\nmore"):
+        file.write_bytes(good)
+        script.check_password(file)
+    for bad in (b"", b"\nx", b"\xef\xbb\xbf\r\n", b"x" * 73, "é".encode() * 37, b"\0"):
+        file.write_bytes(bad)
+        with pytest.raises(SystemExit, match="Correct the Secret"):
+            script.check_password(file)
+
+
+@pytest.mark.parametrize("folder", ["data", ".", "etcd-0.etcd", "restore-1"])
+def test_no_member_starts_empty_beside_other_data(script, tmp_path, capsys, folder):
+    for harmless in ("lost+found", "before-restore-1/member/wal", "etcd.old/member/wal", "etcd/member"):
+        (tmp_path / harmless).mkdir(parents=True)
+    script.check_volume(tmp_path / "etcd")
+
+    (tmp_path / folder / "member/wal").mkdir(parents=True)
+    with pytest.raises(SystemExit, match=f"{tmp_path / folder} has data"):
+        script.check_volume(tmp_path / "etcd")
+
+    (tmp_path / "etcd/member/wal").mkdir()
+    script.check_volume(tmp_path / "etcd")
+    assert f"Warning: {tmp_path / folder} has data" in capsys.readouterr().err
+
+
+def test_a_volume_of_another_cluster_is_refused_until_the_first_member_gives_up_its_own(script, tmp_path):
+    port, data_dir = free_port(), tmp_path / "etcd-1.etcd"
+    first = f"http://127.0.0.1:{port}"
+    flags = Namespace(name="etcd-1", initial_cluster=f"etcd-0={first},etcd-1=http://127.0.0.1:{free_port()}")
+    start_reference_etcd(tmp_path, name="etcd-1").stop()
+    script.check_cluster(data_dir, flags)  # a quorum does not need the first member
+
+    with start_reference_etcd(tmp_path, name="etcd-0", peer_port=port):
+        script.check_cluster(tmp_path / "empty", flags)
+        with pytest.raises(SystemExit, match="delete the claim data-etcd-1"):
+            script.check_cluster(data_dir, flags)
+    with pytest.raises(SystemExit, match="another cluster"):
+        script.check_cluster(data_dir, flags)
+
+    options = {"binary": PROGRAMS / "etcd", "flags": ["--auto-join"], "data_dir": tmp_path / "new", "wait": False}
+    with start_reference_etcd(
+        tmp_path, name="etcd-0", peer_port=port, initial_cluster=flags.initial_cluster, **options
+    ):
+        wait_until(lambda: script.ask(first, flags))
+        script.check_cluster(data_dir, flags)
+    script.check_cluster(data_dir, flags)
+
+
+def test_a_first_member_that_lags_or_is_down_stops_no_member_of_its_cluster(script, tmp_path, capsys):
+    script.change(WAIT_SECONDS_MAX=PATIENCE_SECONDS)
+    port, data_dir = free_port(), tmp_path / "stopped"
+    running, down = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{free_port()}"
+    # The same peer URL gives both the same cluster ID.
+    start_reference_etcd(tmp_path, peer_port=port, data_dir=data_dir).stop()
+
+    with start_reference_etcd(tmp_path, name="etcd-1", peer_port=port):
+        script.check_cluster(data_dir, Namespace(name="etcd-3", initial_cluster=f"etcd-0={running}"))
+        script.check_cluster(data_dir, Namespace(name="etcd-1", initial_cluster=f"etcd-0={down},etcd-2={running}"))
+
+    assert "Waiting" not in capsys.readouterr().err
