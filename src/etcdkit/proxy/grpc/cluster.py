@@ -14,14 +14,15 @@ import logging
 import socket
 from typing import Final
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.rpc.method import KV_RANGE
 from etcdkit.client.rpc.request import prefix_end, range_request
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.members import MemberChannels, metadata_of
 from etcdkit.proxy.grpc.namespace import Namespace
+from etcdkit.proxy.grpc.own_client import OwnClient
 from etcdkit.transport.grpc.call import Call
 
 # As etcd's proxy: one attempt a second.
@@ -37,7 +38,7 @@ class Registry:
         self._members = members
         self._namespace = namespace
 
-    async def keep_registered(self, client: AsyncRpcClient, ttl_seconds: int, log: logging.Logger) -> None:
+    async def keep_registered(self, client: OwnClient, ttl_seconds: int, log: logging.Logger) -> None:
         """Register, and again each time the lease is lost. Never returns."""
         key = self._namespace.prefix + self._folder + self._address.encode()
         metadata = json.dumps({"name": socket.gethostname()}, separators=(",", ":"))
@@ -45,11 +46,10 @@ class Registry:
         value = json.dumps(record, separators=(",", ":")).encode()
         while True:
             try:
-                lease_id = (await client.lease.grant(ttl_seconds)).ID
-                await client.kv.put(key, value, lease=lease_id)
+                lease = await client.current.lease.grant(ttl_seconds)
+                await client.current.kv.put(key, value, lease=lease.ID)
                 log_info(log, "registered session with lease", addr=self._address, lease_ttl=ttl_seconds)
-                async for _ in client.lease.keep_alive(lease_id):
-                    pass
+                await _keep_alive(client, lease, log)
                 log_warn(log, "session expired; possible network partition or server restart")
             except EtcdError as error:
                 log_warn(log, "failed to create a session", error=error.text)
@@ -71,3 +71,18 @@ class Registry:
         return [
             rpc.Member(name=json.loads(record["Metadata"])["name"], clientURLs=[record["Addr"]]) for record in records
         ]
+
+
+async def _keep_alive(client: OwnClient, lease: rpc.LeaseGrantResponse, log: logging.Logger) -> None:
+    """Renew the lease until it is gone. Each renewal is a call of its own, so it goes to the current members."""
+    interval_seconds = lease.TTL / KEEP_ALIVES_PER_TTL
+    while True:
+        try:
+            await client.current.lease.keep_alive_once(lease.ID, timeout=lease.TTL - interval_seconds)
+        except LeaseNotFound:
+            return
+        except EtcdError as error:
+            log_warn(log, "failed to renew the session", error=error.reason or error.text)
+            await asyncio.sleep(min(interval_seconds, REGISTER_SECONDS))
+        else:
+            await asyncio.sleep(interval_seconds)

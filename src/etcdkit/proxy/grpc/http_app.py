@@ -31,6 +31,7 @@ from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.members import MemberChannels
 from etcdkit.proxy.grpc.metrics import ProxyMetrics
+from etcdkit.proxy.grpc.own_client import DRAIN_SECONDS, OwnClient
 from etcdkit.server.metrics.text_format import CONTENT_TYPE
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import TlsClient
@@ -43,6 +44,8 @@ WATCH_SECONDS_MAX: Final = 3.0
 METRICS_SECONDS_MAX: Final = 5.0
 METRICS_BYTES_MAX: Final = 16 << 20
 
+assert READ_SECONDS_MAX <= DRAIN_SECONDS
+
 
 class ProxyHttp:
     """The endpoints. `itself` is a client of the proxy, or None if it advertises no address."""
@@ -50,7 +53,7 @@ class ProxyHttp:
     def __init__(
         self,
         members: MemberChannels,
-        client: AsyncRpcClient,
+        client: OwnClient,
         itself: AsyncRpcClient | None,
         metrics: ProxyMetrics,
         tls: TlsClient | None,
@@ -95,7 +98,7 @@ class ProxyHttp:
         return Response(self._metrics.text(), headers={"Content-Type": CONTENT_TYPE})
 
     async def health(self, request: Request) -> Response:
-        return only_get(request) or self._health_response(await _find_fault(self._client))
+        return only_get(request) or self._health_response(await _find_fault(self._client.current))
 
     async def proxy_health(self, request: Request) -> Response:
         if (refusal := only_get(request)) is not None:

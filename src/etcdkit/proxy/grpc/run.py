@@ -30,6 +30,7 @@ from etcdkit.proxy.grpc.memory_plan import ProxyPlan
 from etcdkit.proxy.grpc.methods import build_methods
 from etcdkit.proxy.grpc.metrics import ProxyMetrics
 from etcdkit.proxy.grpc.namespace import Namespace
+from etcdkit.proxy.grpc.own_client import OwnClient
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.proxy.grpc.security import SelfSigned, client_credentials, member_credentials
 from etcdkit.proxy.grpc.watch import WatchProxy
@@ -95,8 +96,9 @@ class GrpcProxy:
             endpoints, ssl_context=members_context, limits=settings.member_limits, tasks=self._tasks, log=log
         )
         self._stack.callback(members.close)
+        client = OwnClient(endpoints, members_context)
+        self._stack.push_async_callback(client.close)
         self._stack.push_async_callback(self._tasks.close)
-        client = self._open_client(endpoints, members_tls)
         itself = self._open_client([settings.advertise_address], clients_tls) if settings.advertise_address else None
         grpc, metrics = self._build_grpc(members, client)
         tls = TlsClient(members_tls, loop=self._loop) if members_tls else None
@@ -110,7 +112,7 @@ class GrpcProxy:
         notify_ready(log)
         await asyncio.Event().wait()
 
-    def _build_grpc(self, members: MemberChannels, client: AsyncRpcClient) -> tuple[GrpcServer, ProxyMetrics]:
+    def _build_grpc(self, members: MemberChannels, client: OwnClient) -> tuple[GrpcServer, ProxyMetrics]:
         settings, tasks = self._settings, self._tasks
         namespace = Namespace(settings.namespace.encode())
         limit_bytes = find_memory_limit()
@@ -176,18 +178,19 @@ class GrpcProxy:
         log_info(self._log, "gRPC proxy enabled pprof", path=PREFIX)
         return pprof_routes()
 
-    async def _keep_synced(self, members: MemberChannels, client: AsyncRpcClient) -> None:
+    async def _keep_synced(self, members: MemberChannels, client: OwnClient) -> None:
         """Update the endpoints regularly with the client URLs in the cluster's member list."""
         while True:
             await asyncio.sleep(self._settings.sync_seconds)
             try:
-                found = await client.cluster.member_list()
+                found = await client.current.cluster.member_list()
             except EtcdError as error:
-                log_warn(self._log, "Auto sync endpoints failed.", error=error.text)
+                log_warn(self._log, "Auto sync endpoints failed.", error=error.reason or error.text)
                 continue
             urls = [url for member in found.members if not member.isLearner for url in member.clientURLs]
             if urls:
                 members.set_endpoints(urls)
+                await client.set_endpoints(urls)
 
 
 class _LateListener:

@@ -12,16 +12,18 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import silent_logger
+from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.settings.errors import StartError
+from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.discovery import SrvSettings
 from etcdkit.proxy.grpc.run import GrpcProxySettings, run_grpc_proxy
 from etcdkit.transport.grpc.server import ServerLimits
 from etcdkit.transport.tls import Credentials, TlsSettings
 from tests.certificates import Authority, Pair
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
-from tests.unit.proxy.grpc.scripted_member import LIMITS, scripted_member
+from tests.patience import PATIENCE_SECONDS, until, wait_until
+from tests.reference import free_port, read_page
+from tests.unit.proxy.grpc.scripted_member import LIMITS, UNARY, scripted_member
 
 
 def make_settings(**changed: Any) -> GrpcProxySettings:
@@ -96,6 +98,41 @@ def test_members_are_reached_with_the_files_of_the_moment(tmp_path: Path) -> Non
                 authority.issue("proxy", common_name="")
                 old.cert.write_bytes(authority.cert.read_bytes())
                 assert (await client.kv.get(b"a", timeout=PATIENCE_SECONDS)).header.revision == member.revision
+
+    asyncio.run(run())
+
+
+def test_member_list_health_check_and_registration_follow_the_members(monkeypatch):
+    listing, grant = method.CLUSTER_MEMBER_LIST.path, method.LEASE_GRANT.path
+    monkeypatch.setattr("tests.unit.proxy.grpc.scripted_member.UNARY", (*UNARY, listing, grant))
+
+    def names(member, successor):
+        found = rpc.MemberListResponse(members=[rpc.Member(clientURLs=[f"http://{successor.address}"])])
+        member.answers[listing] = lambda _: found.SerializeToString()
+        member.answers[grant] = lambda _: rpc.LeaseGrantResponse(ID=7, TTL=600).SerializeToString()
+        member.answers[method.KV_PUT.path] = lambda _: b""
+
+    def was_asked(member, path):
+        return any(call[0] == path for call in member.calls)
+
+    async def run():
+        async with scripted_member() as first, scripted_member() as second, scripted_member() as third:
+            for member, successor in (first, first), (second, third), (third, third):
+                names(member, successor)
+            registration = {"advertise_address": "127.0.0.1:1", "resolver_prefix": "p", "resolver_ttl_seconds": 600}
+            settings = make_settings(endpoints=[f"http://{first.address}"], sync_seconds=0.05, **registration)
+            async with running(settings):
+                await until(lambda: first.streams)
+
+                names(first, second)
+
+                await until(lambda: third.streams and third.streams[0].received)
+                assert not was_asked(third, grant), "the lease is kept"
+                url = f"http://{settings.listen_address}/health"
+                await asyncio.to_thread(wait_until, lambda: read_page(url, timeout=PATIENCE_SECONDS)[0] == 200)
+                assert was_asked(third, method.KV_RANGE.path)
+                third.streams[0].send(rpc.LeaseKeepAliveResponse(ID=7, TTL=0))
+                await until(lambda: was_asked(third, method.KV_PUT.path))
 
     asyncio.run(run())
 
