@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 from etcdkit.api.dashboard.calls import ClusterCalls, asks_for_login
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.numbers import read_numbers
-from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion, after_removal, judge
+from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion, after_removal, has_quorum, judge
 from etcdkit.base.errors import INVALID_ARGUMENT, EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
@@ -87,6 +87,9 @@ def _describe(
     member, status = found.member, found.status or rpc.StatusResponse()
     voice = found.voice
     is_leader = member.ID == leader and found.status is not None
+    lag = max(0, index - (status.raftAppliedIndex or status.raftIndex))
+    # Otherwise the members that do not answer may have committed more than `index`.
+    is_lag_exact = leader != 0 and has_quorum(voices)
     return {
         "id": f"{member.ID:x}",
         "name": found.name,
@@ -97,7 +100,8 @@ def _describe(
         "size": status.dbSize,
         "in_use": status.dbSizeInUse,
         "quota": status.dbSizeQuota or int(found.numbers.get("quota", 0)),
-        "lag": max(0, index - (status.raftAppliedIndex or status.raftIndex)) if found.status else None,
+        "lag": lag if found.status and (lag or is_lag_exact) else None,
+        "is_lag_exact": is_lag_exact,
         "alarms": [_ALARMS.get(alarm.alarm, "UNKNOWN") for alarm in alarms if alarm.memberID == member.ID],
         "peer_urls": list(member.peerURLs),
         "client_urls": list(member.clientURLs),

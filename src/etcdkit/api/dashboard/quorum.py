@@ -34,6 +34,10 @@ def spare(voters: int, answering: int) -> int:
     return answering - (voters // 2 + 1)
 
 
+def has_quorum(members: Sequence[Voice]) -> bool:
+    return spare(*_count(members)) >= 0
+
+
 def judge(members: Sequence[Voice], *, has_leader: bool, alarms: Sequence[str] = ()) -> Verdict:
     """Return the sentence with which the page begins."""
     voters, answering = _count(members)

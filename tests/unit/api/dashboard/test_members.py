@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -37,3 +38,37 @@ def test_a_member_is_found_by_its_id(tmp_path: Path) -> None:
             await find_member(calls, fields(member="7"))
 
     with_member(tmp_path, scenario)
+
+
+class Survivors:
+    """Five members, of which the first ones answer with these indexes."""
+
+    answer_seconds = 60
+
+    def __init__(self, indexes, leader):
+        self.statuses = [rpc.StatusResponse(raftIndex=index, leader=leader) for index in indexes]
+
+    async def call(self, target, request, member=None):
+        if target is method.CLUSTER_MEMBER_LIST:
+            return rpc.MemberListResponse(members=[rpc.Member(ID=n, name=f"m{n}") for n in range(1, 6)])
+        if member is None or member.ID > len(self.statuses):
+            raise EtcdError("no answer")
+        return self.statuses[member.ID - 1]
+
+    async def read_metrics(self, member):
+        return ""
+
+
+@pytest.mark.parametrize(
+    ("indexes", "leader", "lags", "is_exact"),
+    [
+        ([9, 9, 7], 1, [0, 0, 2], True),
+        ([9, 9, 7], 0, [None, None, 2], False),
+        ([9, 7], 1, [None, 2], False),
+        ([9], 0, [None], False),
+    ],
+)
+def test_only_a_quorum_with_a_leader_shows_that_a_member_is_up_to_date(indexes, leader, lags, is_exact):
+    rows = asyncio.run(overview(Survivors(indexes, leader), fields()))["members"][: len(indexes)]
+
+    assert [(row["lag"], row["is_lag_exact"]) for row in rows] == [(lag, is_exact) for lag in lags]

@@ -66,7 +66,7 @@ function memberRow(member) {
   const cells = {
     Role: el("span", {}, member.role, " ", warnings.map((warning) => el("span", { class: "tag warn" }, warning))),
     Version: member.version,
-    Data: member.lag > LAG_SHOWN ? `${showNumber(member.lag)} entries behind` : "up to date",
+    Data: showLag(member),
     Size: showSize(member.size),
     "In use": showSize(member.in_use),
     Quota: meter(member),
@@ -77,6 +77,11 @@ function memberRow(member) {
     name,
     Object.entries(cells).map(([head, cell]) => el("td", { "data-head": head }, cell)),
   );
+}
+
+function showLag(member) {
+  if (!member.is_lag_exact) return member.lag ? `${showNumber(member.lag)} or more entries behind` : "unknown";
+  return member.lag > LAG_SHOWN ? `${showNumber(member.lag)} entries behind` : "up to date";
 }
 
 export function explain(error) {
