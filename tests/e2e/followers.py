@@ -22,8 +22,8 @@ keepalive.PING_SECONDS_MIN = 0.2
 attempts.KEEP_ALIVES_PER_TTL = 3000
 sys.exit(main())
 """
-# A watch prints these if it happens to reconnect during an election.
-ELECTION_NOTICES: Final = ("watch is interrupted (etcdserver: no leader); retrying", "watch has resumed")
+# A watch prints these if it happens to reconnect during an election, or slowly.
+OUTAGE_NOTICES: Final = ("watch is interrupted (", "watch has resumed")
 
 
 class Follower:
@@ -46,8 +46,8 @@ class Follower:
 
     @property
     def lines(self) -> list[str]:
-        """The complete lines that it has printed, except ELECTION_NOTICES."""
-        return [line for line in self._log.read_text().split("\n")[:-1] if line not in ELECTION_NOTICES]
+        """The complete lines that it has printed, except OUTAGE_NOTICES."""
+        return [line for line in self._log.read_text().split("\n")[:-1] if not line.startswith(OUTAGE_NOTICES)]
 
     def wait_lines(self, count: int) -> list[str]:
         """Return what it has printed, once this has so many lines."""

@@ -68,6 +68,7 @@ class Behavior(NamedTuple):
     alarm_line_end: str = " "
     draws_box_tables: bool = False  # with box-drawing characters, and without wrapping
     counts_live_keys: bool = False  # `snapshot status` counts keys that exist, not the records of all buckets
+    passes_api_variable: bool = False  # commands under `lock` and `watch` inherit ETCDCTL_API
     range_delete_pause_seconds: int = 0  # of `del KEY END` without --range
     lock_timeout_seconds: float | None = None  # the default of etcdutl's --timeout
 
@@ -107,6 +108,7 @@ V3_6: Final = V3_5._replace(
     has_gateway_v2=True,
     has_feature_metrics=True,
     # Output of etcdctl and etcdutl
+    passes_api_variable=True,
     prints_storage_details=True,
     prints_zero_revision=False,
     prints_hex_fields=True,

@@ -6,6 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from tests.e2e.followers import Follower
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment
@@ -16,7 +17,11 @@ RESUMED = b"watch has resumed\n"
 
 
 def start_watch(stack, member, *words):
-    command = [ours_binary("etcdctl"), f"--endpoints={member.endpoint}", "watch", *words]
+    return start(stack, member, "watch", *words)
+
+
+def start(stack, member, *words):
+    command = [ours_binary("etcdctl"), f"--endpoints={member.endpoint}", *words]
     pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
     process = stack.enter_context(subprocess.Popen(command, env=clean_environment(), bufsize=0, **pipes))
     stack.callback(process.kill)
@@ -45,6 +50,61 @@ def test_a_watch_says_once_that_there_is_no_leader_and_goes_on(tmp_path):
         for watch in early, late:
             assert watch.stderr.readline() == RESUMED
             assert read_event(watch) == b"PUT\nkey\nafter\n"
+
+
+def wait_line(pipe, text):
+    assert any(text in line for line in pipe), f"the command ended without {text}"
+
+
+def test_commands_say_why_they_cannot_reconnect_and_go_on(tmp_path):
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, ExitStack() as stack:
+        (member,) = cluster.members
+        cluster.ctl("put", "key/1", "before")
+        port = stack.enter_context(socket.socket())
+        port.bind(("127.0.0.1", 0))
+        nowhere = f"127.0.0.1:{port.getsockname()[1]}"
+        blocked = start(stack, member, "make-mirror", nowhere)
+        mirror = start(stack, member, "make-mirror", "--prefix=none/", member.endpoint)
+        listener = start(stack, member, "elect", "--listen", "key")
+        watch, interactive = start_watch(stack, member, "key/1", "--rev=1"), start_watch(stack, member, "-i")
+        interactive.stdin.write(b"watch key/1 --rev=1\n")
+        for each in listener, watch, interactive:
+            wait_line(each.stdout, b"before")
+        wait_line(blocked.stderr, f"writing to the destination is interrupted (connection refused: {nowhere})".encode())
+        activities = {mirror: "reading the source", listener: "elect", watch: "watch", interactive: "watch"}
+
+        member.kill()
+        for each, activity in activities.items():
+            wait_line(each.stderr, f"{activity} is interrupted (connection refused: {member.endpoint})".encode())
+        member.start()
+
+        for each, activity in activities.items():
+            wait_line(each.stderr, f"{activity} has resumed".encode())
+
+
+def test_a_keep_alive_ends_after_its_ttl_and_outlasts_a_shorter_outage(tmp_path):
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, ExitStack() as stack:
+        (member,) = cluster.members
+        words = "lease", "keep-alive", f"--command-timeout={PATIENCE_SECONDS}s"
+        long = cluster.ctl("lease", "grant", "600").split()[1]
+        lasting = stack.enter_context(Follower(tmp_path / "out", f"--endpoints={member.endpoint}", *words, long))
+        lasting.wait_lines(1)
+
+        def hold_short_lease():
+            """On a busy machine, the lease may expire before the command has started."""
+            lease = cluster.ctl("lease", "grant", "4").split()[1]
+            holder = start(stack, member, *words, lease)
+            return b"keepalived" in holder.stdout.readline() and (lease, holder)
+
+        short, ending = wait_until(hold_short_lease)
+        with member.running.paused():
+            unanswered = start(stack, member, "lease", "keep-alive", "--command-timeout=1s", long)
+            for lease, holder in (short, ending), (long, unanswered):
+                output, errors = holder.communicate(timeout=PATIENCE_SECONDS)
+                assert holder.returncode == 0 and output.endswith(f"lease {lease} expired or revoked.\n".encode())
+                assert b"was not renewed in time" in errors
+
+        assert set(lasting.wait_lines(len(lasting.lines) + 2)) == {f"lease {long} keepalived with TTL(600)"}
 
 
 @pytest.mark.parametrize("is_hung", [False, True])

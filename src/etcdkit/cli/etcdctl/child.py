@@ -13,6 +13,7 @@ from typing import Final
 
 from etcdkit.base.go_text import quote_text
 from etcdkit.cli.common.exits import ERROR, Exit
+from etcdkit.cli.common.inherited import CLOSE_FDS
 
 # Go's exit code of a command that was ended by a signal is -1.
 SIGNALED: Final = 255
@@ -31,7 +32,7 @@ def run_child(command: Sequence[str], environment: Mapping[str, str]) -> None:
         raise ChildError(ERROR, f"exec: {quote_text(program)}: executable file not found in $PATH")
     try:
         code = subprocess.run(
-            list(command), executable=path, env=environment, stdin=subprocess.DEVNULL, check=False
+            list(command), executable=path, env=environment, stdin=subprocess.DEVNULL, close_fds=CLOSE_FDS, check=False
         ).returncode
     except OSError as error:
         raise ChildError(ERROR, f"fork/exec {path}: {(error.strerror or '').lower()}") from None

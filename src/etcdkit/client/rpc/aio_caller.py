@@ -120,6 +120,8 @@ class AsyncCaller:
         self.has_user = bool(user)
         self._password = password
         self._report = report
+        # Gets each failure that is retried, also of connecting, and None for each answer other than that to a login.
+        self.on_attempt: Callable[[EtcdError | None], None] = lambda error: None
         self.patience_seconds = patience_seconds
         self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
         self._login = (login or AsyncLogin(None)) if user else AsyncLogin(token, can_log_in=False)
@@ -275,6 +277,7 @@ class AsyncCaller:
             final.is_unsent = attempts.is_unsent
             raise final from None
         log_retry(path, error)
+        self.on_attempt(error)
         return outcome
 
     def _note_stream_failure(self, stream: ClientStream | None, error: EtcdError) -> None:
@@ -337,6 +340,8 @@ class AsyncCaller:
         else:
             self.health.note_success(connection.place)
         self._login.note_answer(monotonic())
+        if not is_login:
+            self.on_attempt(None)
         return answer
 
     async def _prepare(self, deadline: float | None, *, is_call: bool = False) -> tuple[AsyncConnection, bytes]:
@@ -377,6 +382,8 @@ class AsyncCaller:
                 self._was_connected = True
                 return found
             last_error = found or last_error
+            if found is not None:
+                self.on_attempt(found)
             await pool.pause(reconnect_seconds(rounds), deadline)
             rounds += 1
         raise errors.wait_error(last_error, self.endpoints)

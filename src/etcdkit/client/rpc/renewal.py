@@ -30,6 +30,7 @@ class Renewal:
         self._request = rpc.LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
         self._stream: BlockingStream | None = None
         self._left_seconds = LEFT_SECONDS_DEFAULT  # of the lease, when a renewal is due
+        self.sent_at = -inf  # of the last request; if that is answered, the lease lasts at least one TTL from then
 
     def renew(self, seconds: float | None) -> rpc.LeaseKeepAliveResponse:
         """Renew the lease within that time; a TTL of 0 in the answer says that it does not exist. Raise EtcdError."""
@@ -60,6 +61,7 @@ class Renewal:
                 raise
             else:
                 self._left_seconds = answer.TTL - answer.TTL / KEEP_ALIVES_PER_TTL
+                self._client.on_attempt(None)
                 return answer
 
     def close(self) -> None:
@@ -80,6 +82,7 @@ class Renewal:
         stream = self._stream
         if len(self._client.endpoints) == 1 and stream.channel is self._client.connection_of(stream).channel:
             patience = inf  # there is no better way to the cluster
+        self.sent_at = monotonic()
         stream.write(self._request)
         seconds = patience if deadline is None else min(patience, max(deadline - monotonic(), 0.0))
         try:

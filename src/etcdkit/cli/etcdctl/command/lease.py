@@ -69,9 +69,9 @@ def run_keep_alive(session: Session) -> None:
             printer.lease_keep_alive(client.lease.keep_alive_once(lease_id))
             printer.flush()
             return
-        for response in client.lease.keep_alive(lease_id):
-            printer.lease_keep_alive(response)
-            printer.flush()
+        from etcdkit.cli.etcdctl.command.keep_alive import keep_alive  # the short commands need no threads
+
+        keep_alive(session, lease_id)
     except EtcdError as error:
         raise Exit(BAD_CONNECTION, str(error)) from None
     if session.format == "simple":

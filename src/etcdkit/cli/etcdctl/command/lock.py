@@ -10,6 +10,7 @@ import os
 from typing import TYPE_CHECKING
 
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.inherited import inherited_variables
 from etcdkit.cli.etcdctl.child import ChildError, run_child
 from etcdkit.cli.etcdctl.command.candidate import Candidate, session_lease
 from etcdkit.client.rpc.queue import LOCK_LOST_TEXT, SESSION_TTL_SECONDS
@@ -48,9 +49,10 @@ async def _lock(session: Session, name: bytes, command: list[str]) -> None:
 async def _run_command(session: Session, queue: Queue, place: Place, command: list[str]) -> None:
     """Run the command, then release the lock. Signals do not end the command: those of a terminal reach it, too."""
     lock = {"ETCD_LOCK_KEY": os.fsdecode(place.key), "ETCD_LOCK_REV": str(place.header.revision)}
+    inherited = inherited_variables(session.environment, session.behavior)
     try:
         # In a thread, because the lease must be renewed meanwhile. Variables that are set already stay, as in etcdctl.
-        await asyncio.to_thread(run_child, command, {**lock, **session.environment})
+        await asyncio.to_thread(run_child, command, {**lock, **inherited})
     except ChildError:
         await queue.leave_quietly(place)
         raise

@@ -10,6 +10,7 @@ from typing import Final
 from etcdkit.admin.mirror import MirrorJob
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
+from etcdkit.cli.etcdctl.outage import OutageNotice
 from etcdkit.cli.etcdctl.session import Session
 
 # How often the number of copied keys is printed.
@@ -23,8 +24,11 @@ def run(session: Session) -> None:
     new_prefix = choose_prefix(session.flags)
     session.settle()
     destination = session.new_client(session.words, side="dest-")
+    destination.on_attempt = OutageNotice("writing to the destination").note
+    source = session.client()
+    source.on_attempt = OutageNotice("reading the source").note
     mirror = MirrorJob(
-        session.client(),
+        source,
         destination,
         prefix=prefix,
         new_prefix=new_prefix,

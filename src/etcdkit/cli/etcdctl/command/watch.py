@@ -10,7 +10,6 @@ With --interactive such lines (beginning with `watch`) and `progress` are read f
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError
@@ -19,9 +18,9 @@ from etcdkit.cli.etcdctl.command.watch_command import (
     KEY_VARIABLE,
     RANGE_END_VARIABLE,
     parse_watch,
-    print_leaderless,
     print_watch,
 )
+from etcdkit.cli.etcdctl.outage import OutageNotice
 
 if TYPE_CHECKING:
     from etcdkit.cli.etcdctl.session import Session
@@ -36,9 +35,9 @@ def run(session: Session) -> None:
         return
     watch = parse_watch(session.flags, session.environment)
     try:
-        watcher = session.client().watch(watch.request)
-        watcher.on_leaderless = partial(print_leaderless, session)
-        for response in watcher:
+        client = session.client()
+        client.on_attempt = OutageNotice("watch").note
+        for response in client.watch(watch.request):
             print_watch(session, response, watch.command)
     except EtcdError as error:
         session.print_error(f"watch was canceled ({error})\n")

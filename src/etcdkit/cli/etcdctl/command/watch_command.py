@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.go_text import quote, quote_text
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
+from etcdkit.cli.common.inherited import inherited_variables
 from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.client.rpc.request import watch_request
 
@@ -86,12 +87,6 @@ def print_watch(session: Session, response: rpc.WatchResponse, command: Sequence
         _run_command(session, response.header.revision, event.type == 0, event.kv.key, event.kv.value, command)
 
 
-def print_leaderless(session: Session, is_leaderless: bool) -> None:
-    """Without this, a member that is cut off would look like a key that does not change."""
-    text = "watch is interrupted (etcdserver: no leader); retrying" if is_leaderless else "watch has resumed"
-    session.print_error(f"{text}\n")
-
-
 def is_progress(response: rpc.WatchResponse) -> bool:
     return not (response.events or response.canceled or response.created) and response.header.revision != 0
 
@@ -102,7 +97,7 @@ def _run_command(
     from etcdkit.cli.etcdctl.child import ChildError, run_child
 
     environment = {
-        **session.environment,
+        **inherited_variables(session.environment, session.behavior),
         "ETCD_WATCH_REVISION": str(revision),
         "ETCD_WATCH_EVENT_TYPE": '"PUT"' if is_put else '"DELETE"',
         "ETCD_WATCH_KEY": quote(key),

@@ -13,7 +13,6 @@ from __future__ import annotations
 import asyncio
 import sys
 import threading
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
@@ -24,9 +23,9 @@ from etcdkit.cli.etcdctl.command.watch_command import (
     KEY_VARIABLE,
     WatchCommand,
     parse_watch,
-    print_leaderless,
     print_watch,
 )
+from etcdkit.cli.etcdctl.outage import OutageNotice
 from etcdkit.cli.etcdctl.table import WATCH_FLAGS
 
 if TYPE_CHECKING:
@@ -45,6 +44,7 @@ def run_interactive(session: Session) -> None:
 
 async def _serve(session: Session) -> None:
     client = await session.new_async_client()
+    client.on_attempt = OutageNotice("watch").note
     watchers: list[AsyncWatcher] = []
     lines = _read_lines(asyncio.get_running_loop())
     try:
@@ -126,7 +126,6 @@ def _parse_line(session: Session, words: list[str]) -> WatchCommand:
 
 
 async def _print_events(session: Session, watcher: AsyncWatcher, watch: WatchCommand) -> None:
-    watcher.on_leaderless = partial(print_leaderless, session)
     try:
         async for response in watcher:
             print_watch(session, response, watch.command)

@@ -17,6 +17,7 @@ import subprocess
 import sys
 
 from etcdkit.base.go_text import quote_text
+from etcdkit.cli.common.inherited import CLOSE_FDS, inherited_variables
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, end_well_when_interrupted, error_line
 from etcdkit.cli.etcdctl2.keys import EventPoller, KeyEvent, Keys
 from etcdkit.cli.etcdctl2.output import print_error
@@ -57,7 +58,8 @@ def _start(command: list[str], event: KeyEvent) -> None:
     }
     sys.stdout.flush()
     try:
-        subprocess.Popen(command, env={**os.environ, **change}, stdin=subprocess.DEVNULL)
+        variables = {**inherited_variables(os.environ), **change}
+        subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, close_fds=CLOSE_FDS)
     except FileNotFoundError:
         place = "no such file or directory" if "/" in command[0] else "executable file not found in $PATH"
         raise Failure(BAD_ARGS, f"exec: {quote_text(command[0])}: {place}") from None
