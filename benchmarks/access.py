@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from etcdkit.client.tls import default_context, load_certificate
+from etcdkit.client.tls import context_from_files
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.client_call import Metadata
 
@@ -58,10 +58,8 @@ def client_context(tls_files: Sequence[str]) -> ssl.SSLContext | None:
     if not tls_files:
         return None
     authority, *identity = tls_files
-    context = default_context(authority)
-    if identity:
-        load_certificate(context, *identity)
-    return context
+    cert, key = identity or ("", "")
+    return context_from_files(authority, cert, key)
 
 
 class _Channel(BlockingChannel):

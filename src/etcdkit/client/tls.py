@@ -10,7 +10,7 @@ from functools import cache
 from etcdkit.base.pem import PemFile, read_pem
 from etcdkit.client.log import logger
 from etcdkit.transport.dial.context import load_key_pair, make_context
-from etcdkit.transport.dial.renewal import ClientFiles, Contents
+from etcdkit.transport.dial.renewal import ClientFiles, ClientPems
 from etcdkit.transport.dial.standard_context import is_from_truststore
 
 # By the path of the key: a process asks for each password once.
@@ -31,7 +31,7 @@ def context_from_files(
     """
     files = ClientFiles(ca=ca, cert=cert, key=cert and key, warn=lambda text: logger().warning("%s", text))
 
-    def make(contents: Contents, secret: str | bytes | Callable[[], str]) -> ssl.SSLContext:
+    def make(contents: ClientPems, secret: str | bytes | Callable[[], str]) -> ssl.SSLContext:
         context = _trusting(contents.authorities, verify)
         if contents.cert:
             _load_certificate(context, contents.cert, contents.key or contents.cert, secret)

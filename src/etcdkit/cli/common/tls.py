@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.transport.dial.context import load_key_pair, make_context, without_added_cas
-from etcdkit.transport.dial.renewal import ClientFiles, Contents
+from etcdkit.transport.dial.renewal import ClientFiles, ClientPems
 
 # By the path of the key. A process asks once: when a key is renewed, nobody is there to answer.
 _typed_passwords: dict[str, bytes] = {}
@@ -37,7 +37,7 @@ def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.
             reason = f"failed to parse private key: the password does not fit {key}"
         raise Exit(BAD_ARGS, f"tls: {reason}") from None
 
-    def renew(contents: Contents) -> ssl.SSLContext:
+    def renew(contents: ClientPems) -> ssl.SSLContext:
         renewed = make_context(contents.authorities, verify=verify)
         _load_pair(renewed, contents, lambda: _typed_passwords.get(key, b""))
         return renewed
@@ -46,7 +46,7 @@ def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.
     return context
 
 
-def _load_pair(context: ssl.SSLContext, contents: Contents, password: Callable[[], bytes]) -> None:
+def _load_pair(context: ssl.SSLContext, contents: ClientPems, password: Callable[[], bytes]) -> None:
     if contents.cert and contents.key:
         load_key_pair(context, without_added_cas(contents.cert), contents.key, password)
 

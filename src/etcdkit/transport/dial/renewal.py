@@ -26,7 +26,7 @@ from etcdkit.transport.dial.from_files import FromFiles, TlsFilesError
 from etcdkit.transport.dial.reasons import handshake_reason
 
 
-class Contents(NamedTuple):
+class ClientPems(NamedTuple):
     """None for a file that was not given."""
 
     cert: PemFile | None
@@ -40,14 +40,14 @@ class ClientFiles:
         self._warn = warn
         self._files = [_File(path, self._report) if path else None for path in (cert, key, ca)]
         self.first = self._read()
-        self._in_use: tuple[Contents, ssl.SSLContext | None] = (self.first, None)
-        self._refused: Contents | None = None
+        self._in_use: tuple[ClientPems, ssl.SSLContext | None] = (self.first, None)
+        self._refused: ClientPems | None = None
 
-    def follow(self, context: ssl.SSLContext, make: Callable[[Contents], ssl.SSLContext]) -> None:
+    def follow(self, context: ssl.SSLContext, make: Callable[[ClientPems], ssl.SSLContext]) -> None:
         """After a change, `make` replaces `context` for new connections. It may raise OSError, and must not prompt."""
         set_successor(context, partial(self._find_successor, make))
 
-    def _find_successor(self, make: Callable[[Contents], ssl.SSLContext]) -> ssl.SSLContext | None:
+    def _find_successor(self, make: Callable[[ClientPems], ssl.SSLContext]) -> ssl.SSLContext | None:
         old, context = self._in_use
         new = self._read()
         if new == old:
@@ -63,10 +63,10 @@ class ClientFiles:
                 break
         return context
 
-    def _read(self) -> Contents:
-        return Contents(*(file.get() if file else None for file in self._files))
+    def _read(self) -> ClientPems:
+        return ClientPems(*(file.get() if file else None for file in self._files))
 
-    def _refuse(self, new: Contents, old: Contents, error: OSError) -> None:
+    def _refuse(self, new: ClientPems, old: ClientPems, error: OSError) -> None:
         if new == self._refused:
             return
         self._refused = new
