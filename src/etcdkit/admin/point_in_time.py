@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import tempfile
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -19,6 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.admin.access import AdminLog
+from etcdkit.admin.archive.clock import check_is_dated, describe_misdated, list_misdated
 from etcdkit.admin.archive.folder import Archive, append_digest, list_archives
 from etcdkit.admin.archive.history import (
     History,
@@ -159,9 +161,26 @@ def _choose_by_time(
     allowed: Sequence[History], histories: Sequence[History], time_ms: int, log: AdminLog
 ) -> tuple[History, int]:
     """Take the last revision that was recorded up to a time."""
-    found, covered = [], ""
-    records = {history.number: read_records(history.archives) for history in allowed}
+    # A time that this machine has not reached says that its own clock is behind.
+    now_ms = time.time_ns() // 1_000_000
+    archives = [archive for history in histories for archive in history.archives]
+    misdated = list_misdated(archives, now_ms if time_ms <= now_ms else archives[-1].time_ms)
+    try:
+        return _choose_by_records(allowed, histories, time_ms, set(misdated), log)
+    except NotArchived as error:
+        if not misdated:
+            raise
+        raise NotArchived(f"{error}\n{describe_misdated(misdated, time_ms)}") from None
+
+
+def _choose_by_records(
+    allowed: Sequence[History], histories: Sequence[History], time_ms: int, misdated: set[Archive], log: AdminLog
+) -> tuple[History, int]:
+    found, covered, records = [], "", {}
     for history in allowed:
+        # The times inside an incremental archive do not depend on its name.
+        dated = [archive for archive in history.archives if not (archive.is_full and archive in misdated)]
+        records[history.number] = read_records(dated)
         times = [record.time_ms for record in records[history.number]]
         if times:
             span = f"{format_time(min(times))} to {format_time(max(times))}"
@@ -176,6 +195,7 @@ def _choose_by_time(
     record = find_record(records[history.number], time_ms)
     assert record is not None
     check_is_covered(records[history.number], record, time_ms)
+    check_is_dated(records[history.number], record, time_ms, [it for it in history.archives if it in misdated])
     log.info(f"Restoring revision {record.revision}, recorded at {format_time(record.time_ms)}")
     if doubt := describe_doubt(records[history.number], record, time_ms):
         log.warn(doubt)

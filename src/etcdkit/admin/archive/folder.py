@@ -25,6 +25,8 @@ PART_SUFFIX: Final = ".part"
 PENDING_SUFFIX: Final = ".pending"
 # The revision of a cluster that was never written to. Older versions have 0 in the names of its archives.
 FIRST_REVISION: Final = 1
+# Clocks that are right, such as those of two machines, differ by less than this.
+CLOCK_TOLERANCE_MS: Final = 10_000
 
 _NAME: Final = re.compile(r"etcd-(\d{8}T\d{6}\.\d{3})Z-(?:(\d+)-)?(\d+)\.db")
 _TIME: Final = "%Y%m%dT%H%M%S.%f"
