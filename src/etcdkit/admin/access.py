@@ -33,6 +33,8 @@ class ClusterAccess(Protocol):
     def new_client(self, endpoints: list[str]) -> RpcClient: ...
     def make_async_client(self, endpoints: list[str], *, is_quiet: bool) -> AsyncRpcClient: ...
     def ssl_context(self) -> ssl.SSLContext | None: ...
+    def renewed(self) -> ClusterAccess:
+        """Return the access for a new attempt of an operation that runs for months."""
 
 
 class ClientAccess:
@@ -53,6 +55,9 @@ class ClientAccess:
 
     def ssl_context(self) -> ssl.SSLContext | None:
         return self._options.ssl_context
+
+    def renewed(self) -> ClusterAccess:
+        return self  # A client keeps its endpoints, and reloads its TLS files itself.
 
 
 def access_of(client: Client | ClusterAccess) -> ClusterAccess:

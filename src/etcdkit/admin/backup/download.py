@@ -36,7 +36,7 @@ def download(access: ClusterAccess, log: AdminLog, endpoint: str, part: str, ope
     except EtcdError as error:
         log_next_steps()
         log.step("failed to receive from snapshot stream; closing", {"error": str(error)})
-        raise DownloadError(str(error)) from None
+        raise DownloadError(str(error)) from error
     except OSError as error:
         if error.filename is None:
             raise DownloadError(f"{part}: {error.strerror}") from None

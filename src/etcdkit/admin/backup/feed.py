@@ -38,7 +38,9 @@ class Feed:
             self._stream.write(request.SerializeToString())
         except EtcdError as error:
             client.close()
-            raise client_error(error) from None
+            failure = client_error(error)
+            failure.is_unsent = True
+            raise failure from None
 
     @property
     def has_backlog(self) -> bool:

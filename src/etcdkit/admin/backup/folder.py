@@ -5,6 +5,8 @@ Rules
   * Its history and its mark for --after-save are on the disk before it has its name.
   * Old archives are removed only after a new one has its name.
   * What an interrupted run left unfinished is removed by the next one: the lock says that no process writes it.
+  * The lock belongs to a directory, not to its path. If the path leads elsewhere, nothing is named or removed there
+    before `reopen`.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ from __future__ import annotations
 import fcntl
 import os
 import time
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
 from itertools import filterfalse
 from pathlib import Path
 from typing import Final
@@ -56,16 +58,34 @@ class BackupFolder:
         """Create the folder with `mode` if it does not exist. Raise AdminError if another process writes into it."""
         self.path = path
         self.journal = path / JOURNAL_NAME
+        self._mode = mode
+        self._descriptor = _lock(path, mode)
+        self._tidy()
+
+    @property
+    def is_in_place(self) -> bool:
+        """Whether the path still leads to the directory that is locked."""
+        try:
+            return os.path.samestat(os.fstat(self._descriptor), os.stat(self.path))
+        except OSError:
+            return False
+
+    def confirm(self) -> None:
+        """Raise FileError unless it is in place."""
+        if not self.is_in_place:
+            raise FileError(f"{self.path} was moved, removed or unmounted during the backup")
+
+    def reopen(self) -> None:
+        """Open or create what the path leads to now, if that is another directory. Raise AdminError."""
+        if not self.is_in_place:
+            old, self._descriptor = self._descriptor, _lock(self.path, self._mode)
+            with suppress(OSError):
+                os.close(old)
+            self._tidy()
+
+    def _tidy(self) -> None:
+        path = self.path
         with reported(path):
-            if not path.exists():
-                path.mkdir(mode=mode, parents=True, exist_ok=True)
-                path.chmod(mode)
-            self._descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-            try:
-                fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                os.close(self._descriptor)
-                raise AdminError(f"another backup writes into {path}") from None
             for left in path.glob(f"etcd-*{PART_SUFFIX}"):
                 left.unlink()
             for mark in path.glob(f"etcd-*.db{PENDING_SUFFIX}"):
@@ -94,6 +114,7 @@ class BackupFolder:
         self, part: Path, base: int | None, revision: int, *, verdict: LineageVerdict = SAME, is_marked: bool = False
     ) -> Archive:
         """Give a complete archive its name, which is later than all others. `is_marked`: for --after-save."""
+        self.confirm()
         histories = self.histories()
         time_ms = max(time.time_ns() // 1_000_000 + 1, histories[-1].archives[-1].time_ms + 1 if histories else 0)
         archive = Archive(time_ms, base, revision, self.path / archive_name(time_ms, base, revision))
@@ -109,6 +130,7 @@ class BackupFolder:
 
     def remove_outdated(self, retention: Retention, log: AdminLog) -> None:
         """Remove what the policy does not keep, unless it waits for --after-save. Raise AdminError."""
+        self.confirm()
         with reported(self.path):
             for archive in filterfalse(is_pending, retention.list_outdated(self.histories(), time.time())):
                 archive.path.unlink(missing_ok=True)
@@ -117,6 +139,22 @@ class BackupFolder:
     def close(self) -> None:
         """Release the lock."""
         os.close(self._descriptor)
+
+
+def _lock(path: Path, mode: int) -> int:
+    """Return a descriptor that holds the lock of a folder, which is created if necessary. Raise AdminError."""
+    with reported(path), ExitStack() as on_failure:
+        if not path.exists():
+            path.mkdir(mode=mode, parents=True, exist_ok=True)
+            path.chmod(mode)
+        descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        on_failure.callback(os.close, descriptor)
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise AdminError(f"another backup writes into {path}") from None
+        on_failure.pop_all()
+    return descriptor
 
 
 def replace_text(path: Path, text: str, mode: int = FILE_MODE) -> None:

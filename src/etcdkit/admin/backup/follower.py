@@ -5,6 +5,7 @@
 
 Rules
   * Nothing is taken from a connection before its member has shown the same keys as the archives (continuity.py).
+  * During a CORRUPT alarm, the last revisions are still saved, but no connection is made to a member that it names.
   * Each revision has at least one change, so revisions without a gap prove that no change is missing. A compaction that
     was faster than the watch makes a gap, or cancels the watch; then `lost` says so, and only a full archive helps.
   * Changes do not say how long a lease lives, so it is asked for its TTL when it is first seen in an archive. It is
@@ -24,6 +25,8 @@ from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess
 from etcdkit.admin.archive.history import Record
 from etcdkit.admin.archive.key_state import KeyState
 from etcdkit.admin.archive.leases import LeaseTtl
+from etcdkit.admin.backup.alarm import describe_alarm, list_corrupt
+from etcdkit.admin.backup.causes import describe_failure
 from etcdkit.admin.backup.continuity import Break, find_break, history_ended
 from etcdkit.admin.backup.feed import NO_WAIT, Feed
 from etcdkit.admin.backup.times import Times
@@ -59,6 +62,9 @@ class Follower:
         self.endpoint = ""  # That of the last connection.
         self.feed: Feed | None = None
         self.connects = 0  # Attempts, with or without success.
+        self.endpoint_count = 1  # At the last attempt: DNS may list others each time.
+        self._has_alarm = False
+        self._warnings: set[str] = set()  # The failures that were reported since the last connection.
         self._ahead: deque[Record] = deque()  # Records whose revisions the watch has not brought yet.
         self._seen_revision = state.revision  # The highest one that a read has shown.
         self._owed_revision = state.revision  # The highest one that a lost connection had shown.
@@ -83,19 +89,28 @@ class Follower:
         """Whether a lost connection had shown a revision that has not arrived since."""
         return self.revision < self._owed_revision
 
+    @property
+    def is_cluster_sound(self) -> bool:
+        """Whether it still follows, and `catch_up` has found no CORRUPT alarm."""
+        return self.feed is not None and self.lost is None and not self._has_alarm
+
     def connect(self) -> None:
         """Connect to the next endpoint. Afterwards `feed`, `lost` or `failure` says how that went."""
         assert self.feed is None
-        self.endpoint = self._access.endpoints[self.connects % len(self._access.endpoints)]
-        self.connects += 1
         try:
-            self.feed = Feed(self._access.new_client([self.endpoint]), self.revision, self._access.dial_seconds)
+            self.feed = self._open_feed()
             self.lost = find_break(self.feed.client, self._state)
+            alarms = self.feed.client.maintenance.alarms()
+            corrupt = list_corrupt(alarms)
+            # Other keys than in the archives may be the corruption, and then no new history has begun.
+            if alarms.header.member_id in corrupt or (corrupt and self.lost is not None):
+                raise AdminError(describe_alarm(corrupt))
             self.feed.confirm()
             if self.lost is None:
                 self._note_time(self.feed)
                 self.times.forget_after(self._seen_revision)
             self.failure = ""
+            self._warnings.clear()
         except (EtcdError, AdminError) as error:
             self.lost = None
             self._disconnect(error)
@@ -138,6 +153,15 @@ class Follower:
             self.feed.close()
         self.feed = None
 
+    def _open_feed(self) -> Feed:
+        turn, self.endpoint = self.connects, ""
+        self.connects += 1
+        access = self._access.renewed()
+        if not (endpoints := access.endpoints):
+            raise AdminError("no endpoints are given")
+        self.endpoint, self.endpoint_count = endpoints[turn % len(endpoints)], len(endpoints)
+        return Feed(access.new_client([self.endpoint]), self.revision, access.dial_seconds)
+
     def _guarded(self, feed: Feed, steps: Iterator[list[Item]]) -> Iterator[list[Item]]:
         """Yield from `steps`. If they fail, still take what the member has sent: it may be the last of it."""
         try:
@@ -153,9 +177,10 @@ class Follower:
         self._ahead.clear()
         self._owed_revision = max(self._owed_revision, self._seen_revision)
         self._seen_revision = self.revision
-        if not self.failure:
-            self._log.warn(f"cannot follow {self.endpoint}: {error}")
-        self.failure = f"{self.endpoint}: {error}"
+        self.failure = f"{self.endpoint or 'the cluster'}: {describe_failure(error)}"
+        if self.failure not in self._warnings:
+            self._warnings.add(self.failure)
+            self._log.warn(f"cannot follow {self.failure}")
 
     def _step(self, feed: Feed) -> Iterator[list[Item]]:
         if time.monotonic() >= self._next_note:
@@ -174,6 +199,7 @@ class Follower:
             yield from self._take(response)
         self._ask_leases(feed)
         if self.lost is None:
+            self._has_alarm = bool(list_corrupt(feed.client.maintenance.alarms()))
             idle = {lease.ID for lease in feed.client.lease.leases().leases}
             idle.difference_update(key.lease for key in self._state.keys.values())
             if len(idle) <= IDLE_LEASES_MAX:

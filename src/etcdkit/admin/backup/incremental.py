@@ -33,7 +33,15 @@ from etcdkit.admin.backup.continuity import Break
 from etcdkit.admin.backup.feed import Feed
 from etcdkit.admin.backup.folder import reported
 from etcdkit.admin.backup.follower import Follower
-from etcdkit.admin.backup.saver import FULL_BESIDE, FULL_PART, RETRY_SECONDS, Saver, check_part, seconds_until_due
+from etcdkit.admin.backup.saver import (
+    ARCHIVE,
+    FULL_BESIDE,
+    FULL_PART,
+    RETRY_SECONDS,
+    Saver,
+    check_part,
+    seconds_until_due,
+)
 from etcdkit.admin.backup.times import Times
 from etcdkit.admin.errors import AdminError
 from etcdkit.base.files import open_private
@@ -59,7 +67,6 @@ class IncrementalSaver:
 
     def __init__(self, saver: Saver, is_stopping: Callable[[], bool]) -> None:
         self._saver = saver
-        self._endpoints = saver.access.endpoints
         self._every = saver.settings.every
         self._full_every = max(saver.settings.full_every, self._every)
         self._is_stopping = is_stopping
@@ -84,17 +91,18 @@ class IncrementalSaver:
     def _read_once(self, follower: Follower) -> Iterator[list[Item]]:
         """Yield all changes up to now, from the first member that answers."""
         yield from follower.catch_up()
-        for _ in self._endpoints:
-            if follower.lost is None and follower.feed is None:
-                follower.connect()
-                yield from follower.catch_up()
+        before = follower.connects
+        while follower.lost is None and follower.feed is None and follower.connects - before < follower.endpoint_count:
+            follower.connect()
+            yield from follower.catch_up()
 
     def run(self) -> None:
         """Save an archive every so often, until it is stopped."""
         while True:
             try:
                 found = self._resume()
-                broken = self._follow(found) if isinstance(found, Follower) else found
+                with self._saver.noting_failure(ARCHIVE):
+                    broken = self._follow(found) if isinstance(found, Follower) else found
                 if broken is None:
                     return
                 self._begin_again(broken)
@@ -108,6 +116,7 @@ class IncrementalSaver:
         """Return a follower that continues the last archive, or why there can be none. Raise AdminError."""
         folder = self._saver.folder
         with self._saver.attempt():
+            self._saver.reopen_folder()
             histories = folder.histories()
             if not histories:
                 return Break("there is no archive yet")
@@ -143,11 +152,12 @@ class IncrementalSaver:
             yield from self._read_once(follower) if is_last else follower.catch_up()
 
         def is_over() -> bool:
+            self._saver.folder.confirm()
             self._saver.poll()
             if self._is_stopping():
                 return True
             self._tend_full(follower, self._last_download < began and time.monotonic() >= full_due)
-            has_tried = follower.feed is not None or follower.connects >= len(self._endpoints)
+            has_tried = follower.feed is not None or follower.connects >= follower.endpoint_count
             # The full archive is named first, so that what was followed meanwhile continues it.
             return has_tried and self._download is None and time.monotonic() >= deadline
 
@@ -172,14 +182,15 @@ class IncrementalSaver:
             with reported(part):
                 write_incremental(part, follower, changes)
         except AdminError:
-            with self._saver.attempt():
-                part.unlink(missing_ok=True)
+            with self._saver.attempt(), reported(part):
+                if self._saver.folder.is_in_place:
+                    part.unlink(missing_ok=True)
                 raise
         with self._saver.attempt(), reported(part):
             # An archive without any news would only hide from the metrics that nothing is saved.
             if follower.revision > base or follower.times.items(base):
                 check_part(part)
-                self._saver.publish(part, base, follower.revision)
+                self._saver.publish(part, base, follower.revision, may_remove=follower.is_cluster_sound)
                 follower.times.forget_until(follower.revision)
             part.unlink(missing_ok=True)
             if follower.failure:

@@ -1,28 +1,35 @@
 """Metrics about backups, as a file for the textfile collector of Prometheus' node exporter.
 
 The file is replaced as a whole after each attempt. After a failure the figures of the newest archive stay. So one
-alert on its age finds every kind of failure: `time() - etcd_backup_newest_timestamp_seconds > 86400`.
+alert on its age finds every kind of failure, also a process that has ended or hangs.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 from etcdkit.admin.archive.folder import is_pending, saved_seconds
 from etcdkit.admin.archive.history import History
+from etcdkit.admin.backup.folder import replace_text
 
 # The collector runs as another user, and the file has no secrets.
 METRICS_MODE: Final = 0o644
 
 
-def format_metrics(histories: Sequence[History], *, now: float, seconds: float, is_successful: bool) -> str:
+def format_metrics(
+    histories: Sequence[History], *, now: float, seconds: float, is_successful: bool, period_seconds: float
+) -> str:
     """Return the file's text after an attempt to make an archive, which has taken `seconds`."""
     archives = [archive for history in histories for archive in history.archives]
     rows: list[tuple[str, str, object]] = [
         ("last_attempt_timestamp_seconds", "When the last attempt ended.", f"{now:.3f}"),
         ("last_attempt_successful", "Whether it made an archive, and all steps worked.", int(is_successful)),
         ("last_attempt_duration_seconds", "How long it took.", f"{seconds:.3f}"),
+        ("period_seconds", "The planned time between two archives.", f"{period_seconds:.3f}"),
         ("archives", "Number of archives in the directory.", len(archives)),
         ("archives_pending", "Archives for which --after-save has not succeeded.", sum(map(is_pending, archives))),
     ]
@@ -39,3 +46,27 @@ def format_metrics(histories: Sequence[History], *, now: float, seconds: float, 
         f"# HELP etcd_backup_{name} {text}\n# TYPE etcd_backup_{name} gauge\netcd_backup_{name} {value}\n"
         for name, text, value in rows
     )
+
+
+def write_metrics(path: Path, text: str) -> None:
+    """Replace the file. Raise OSError; then it is removed if possible, because it may tell of an old success."""
+    try:
+        replace_text(path, text, METRICS_MODE)
+    except OSError as error:
+        try:
+            # A full disk has no room for a second file, but the text fits into the block of the old one.
+            with open(path, "r+") as file:
+                file.write(text)
+                file.truncate()
+        except OSError:
+            with suppress(OSError):
+                path.unlink()
+            raise error from None
+
+
+def read_count(path: Path, name: str) -> int | None:
+    """Return a whole number from the file that an earlier run has left, if there is one."""
+    with suppress(OSError):
+        if path.is_file() and (found := re.search(rf"(?m)^etcd_backup_{name} (\d+)$", path.read_text("latin-1"))):
+            return int(found[1])
+    return None

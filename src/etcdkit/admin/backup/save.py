@@ -11,16 +11,19 @@ import shlex
 import stat
 import time
 from collections.abc import Callable
+from contextlib import suppress
+from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog, ClusterAccess, access_of
-from etcdkit.admin.archive.folder import Archive
+from etcdkit.admin.archive.folder import CLOCK_TOLERANCE_MS, Archive, saved_seconds
 from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.backup.folder import FOLDER_MODE, LISTED_FOLDER_MODE, BackupFolder
 from etcdkit.admin.backup.incremental import IncrementalSaver
-from etcdkit.admin.backup.saver import AFTER_SAVE, METRICS_NAME, RETRY_SECONDS, BackupSettings, Saver, seconds_until_due
-from etcdkit.admin.errors import AdminError
+from etcdkit.admin.backup.metrics import format_metrics, write_metrics
+from etcdkit.admin.backup.saver import AFTER_SAVE, METRICS_NAME, RETRY_SECONDS, BackupSettings, Saver
+from etcdkit.admin.errors import AdminError, FileError
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
@@ -40,6 +43,8 @@ def save_archives(
     incremental = IncrementalSaver(saver, is_stopping)
     try:
         try:
+            if settings.every and _seconds_until_first(saver):
+                saver.report_start()
             if settings.incremental and settings.every:
                 incremental.run()
             elif settings.incremental:
@@ -66,7 +71,14 @@ def save_archives(
 def _open_folder(path: Path, settings: BackupSettings, log: AdminLog) -> BackupFolder:
     """Open the folder. If the metrics go into it, other users must be able to list it."""
     if settings.metrics_file:
-        return BackupFolder(path, FOLDER_MODE)
+        try:
+            return BackupFolder(path, FOLDER_MODE)
+        except FileError:
+            period = settings.every or settings.full_every
+            text = format_metrics([], now=time.time(), seconds=0, is_successful=False, period_seconds=period)
+            with suppress(OSError):
+                write_metrics(Path(settings.metrics_file), text)
+            raise
     folder = BackupFolder(path, LISTED_FOLDER_MODE)
     if not path.stat().st_mode & (stat.S_IXGRP | stat.S_IXOTH):
         log.warn(
@@ -76,15 +88,19 @@ def _open_folder(path: Path, settings: BackupSettings, log: AdminLog) -> BackupF
     return folder
 
 
+def _seconds_until_first(saver: Saver) -> float:
+    """Return when the first archive is due. A name from the future must not put it off at each restart."""
+    archives, now = saver.folder.archives(), time.time()
+    age = now - saved_seconds(archives[-1], now) if archives else inf
+    return 0.0 if age < -CLOCK_TOLERANCE_MS / 1000 else max(saver.settings.every - max(age, 0.0), 0.0)
+
+
 def _save_regularly(saver: Saver, every: float, is_stopping: Callable[[], bool]) -> None:
-    pause = seconds_until_due(saver.folder.archives(), every, time.time())
+    pause = _seconds_until_first(saver)
     while True:
         saver.pause(pause, is_stopping)
         if is_stopping():
             return
-        pause = min(every, RETRY_SECONDS)
         with saver.tolerated():
-            try:
-                saver.save_full()
-            finally:
-                pause = max(pause, seconds_until_due(saver.folder.archives(), every, time.time()))
+            saver.save_full()
+        pause = max(min(every, RETRY_SECONDS), saver.saved_at + every - time.monotonic())

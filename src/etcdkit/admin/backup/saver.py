@@ -1,6 +1,8 @@
 """Makes archives in a folder: full ones here, incremental ones with `incremental.py`.
 
 download or follow > read back > name > --after-save > remove old ones > write metrics
+
+Each attempt starts as a new command would, because certificates, addresses and mounts change while the process runs.
 """
 
 from __future__ import annotations
@@ -8,25 +10,27 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass
+from math import inf
 from pathlib import Path
 from typing import Final
 
 from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess
-from etcdkit.admin.archive.folder import FIRST_REVISION, Archive, is_pending
+from etcdkit.admin.archive.folder import CLOCK_TOLERANCE_MS, FIRST_REVISION, Archive, is_pending
 from etcdkit.admin.archive.lineage import ENDED, SAME, LineageVerdict, compare
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.backup.after_save import AfterSave
+from etcdkit.admin.backup.alarm import refuse_during_alarm
+from etcdkit.admin.backup.causes import combine_failures
 from etcdkit.admin.backup.download import download
-from etcdkit.admin.backup.folder import BackupFolder, replace_text, reported
-from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics
+from etcdkit.admin.backup.folder import BackupFolder, reported
+from etcdkit.admin.backup.metrics import format_metrics, read_count, write_metrics
 from etcdkit.admin.backup.retention import Retention
 from etcdkit.admin.backup.v2_keys import warn_of_v2_keys
 from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, reason_of
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.core.failure import is_transient
 
 METRICS_NAME: Final = "etcd_backup.prom"
 FULL_PART: Final = "full"
@@ -36,7 +40,6 @@ DAMAGED_SUFFIX: Final = ".damaged"
 RETRY_SECONDS: Final = 60.0
 # How often a pause looks for the end of --after-save, and for a stop.
 LOOK_SECONDS: Final = 0.2
-WITHOUT_MAJORITY: Final = "a member without a quorum answers only `etcdctl snapshot save FILE`"
 # What can fail. A full archive beside the incremental ones counts for itself: they must not hide its failure.
 ARCHIVE, FULL_BESIDE, AFTER_SAVE = "archive", "full archive beside", "after-save"
 
@@ -78,12 +81,32 @@ class Saver:
         self._unfinished: Archive | None = None  # The newest archive, until the steps after its naming are done.
         self._began = time.monotonic()  # Of the last attempt.
         self.failed: set[str] = set()  # What has failed the last time that it was tried.
+        self.saved_at = -inf  # When the last archive got its name, by time.monotonic.
+        self._may_remove = True  # Whether the newest archive may push old ones out.
+        self._had_archives = bool(folder.archives() or read_count(self._metrics, "archives"))
+
+    def reopen_folder(self) -> None:
+        """Open the folder as a new command would, and warn if its archives are gone. Raise AdminError."""
+        has_archives = False
+        with suppress(FileError):
+            has_archives = bool(self.folder.archives())
+        if self._had_archives and not has_archives:
+            self.log.warn(f"{self.folder.path} had archives, and they are gone: this may be a lost mount")
+        self._had_archives = has_archives
+        self.folder.reopen()
+
+    def report_start(self) -> None:
+        """Write the metrics although no archive is due yet. A failure of the last run stays until the next attempt."""
+        if read_count(self._metrics, "last_attempt_successful") != 0:
+            with self.tolerated():
+                self._write_metrics()
 
     def save_full(self, *, ends_history: bool = False) -> None:
         """Make a full archive of the cluster that answers. `ends_history`: it is another one. Raise AdminError."""
         self.failed.discard(FULL_BESIDE)
         with self.attempt():
-            revision = self.download_full(self.access.endpoints)
+            self.reopen_folder()
+            revision = self.download_full()
             part = self.folder.part(FULL_PART)
             histories = self.folder.histories()
             verdict = SAME
@@ -103,13 +126,21 @@ class Saver:
         """Begin a new attempt; the metrics show it if the block raises AdminError."""
         self._began = time.monotonic()
         self.failed -= {ARCHIVE, work}
-        return self._noting_failure(work)
+        return self.noting_failure(work)
 
-    def publish(self, part: Path, base: int | None, revision: int, *, verdict: LineageVerdict = SAME) -> None:
+    def publish(
+        self, part: Path, base: int | None, revision: int, *, verdict: LineageVerdict = SAME, may_remove: bool = True
+    ) -> None:
         """Name an archive that was read back; `finish` does the rest. Raise AdminError."""
         is_marked = bool(self._after_save.program)
         archive = self.folder.publish(part, base, revision, verdict=verdict, is_marked=is_marked)
         self.log.info(f"Snapshot saved at {archive.path}")
+        self.saved_at, self._may_remove, self._had_archives = time.monotonic(), may_remove, True
+        if archive.time_ms > time.time() * 1000 + CLOCK_TOLERANCE_MS:
+            self.log.warn(
+                f"{archive.path.name} is named ahead of the clock, to follow the archive before it: the clock is or "
+                "was wrong. Restore such archives with --revision. For true names, move the directory aside"
+            )
         if self._unfinished is not None:
             self._write_metrics()  # A program that hangs shows as archives that wait.
         self._unfinished = archive
@@ -120,7 +151,7 @@ class Saver:
         if self._unfinished is None:
             return
         newest, self._unfinished = self._unfinished, None
-        with self._noting_failure(ARCHIVE):
+        with self.noting_failure(ARCHIVE):
             try:
                 with reported(self.folder.path):
                     if not self._after_save.advance(wait=wait):
@@ -130,10 +161,11 @@ class Saver:
             except AdminError:
                 self.failed.add(AFTER_SAVE)
                 # One old archive that the program always refuses must not fill the disk with all later ones.
-                if not is_pending(newest):
+                if self._may_remove and not is_pending(newest):
                     self.folder.remove_outdated(self.settings.retention, self.log)
                 raise
-            self.folder.remove_outdated(self.settings.retention, self.log)
+            if self._may_remove:
+                self.folder.remove_outdated(self.settings.retention, self.log)
         self._write_metrics()
 
     def poll(self) -> None:
@@ -157,34 +189,35 @@ class Saver:
         except AdminError as failure:
             self.log.error(str(failure))
 
-    def download_full(self, endpoints: Sequence[str]) -> int:
+    def download_full(self, endpoints: Sequence[str] = ()) -> int:
         """Download the database and check it; return its revision. May run in another thread than the rest."""
         part = self.folder.part(FULL_PART)
         self._download(part, endpoints)
         return max(check_part(part).revision, FIRST_REVISION)
 
     def _download(self, part: Path, endpoints: Sequence[str]) -> None:
-        """Download the database of the first endpoint that answers."""
-        failure = AdminError("no endpoints are given")
-        for endpoint in endpoints:
+        """Download the database of the first endpoint that answers; without `endpoints`, all are tried."""
+        access = self.access.renewed()
+        failures: list[tuple[str, EtcdError | AdminError]] = []
+        for endpoint in endpoints or access.endpoints:
             try:
-                # A snapshot has no time limit, and a member without a leader gives an old one. This read has a limit,
-                # and is answered when the member has what the cluster has agreed on.
-                with self.access.new_client([endpoint]) as client:
+                with access.new_client([endpoint]) as client:
+                    # A snapshot has no time limit, and a member without a leader gives an old one. This read has a
+                    # limit, and is answered when the member has what the cluster has agreed on.
                     client.kv.get(HEALTH_KEY)
-                download(self.access, self.log, endpoint, str(part), self.access.dial_seconds)
-            except EtcdError as error:
-                hint = f" ({WITHOUT_MAJORITY})" if is_transient(error) else ""
-                failure = AdminError(f"{endpoint}: {error}{hint}")
-            except AdminError as error:
-                failure = error
+                    refuse_during_alarm(client)
+                    download(access, self.log, endpoint, str(part), access.dial_seconds)
+                    refuse_during_alarm(client)
+            except (EtcdError, AdminError) as error:
+                failures.append((endpoint, error))
             else:
-                warn_of_v2_keys(self.access, self.log, endpoint)
+                warn_of_v2_keys(access, self.log, endpoint)
                 return
-        raise failure
+        raise combine_failures(failures)
 
     @contextmanager
-    def _noting_failure(self, work: str) -> Iterator[None]:
+    def noting_failure(self, work: str) -> Iterator[None]:
+        """Show an AdminError of the block in the metrics."""
         try:
             yield
         except AdminError:
@@ -194,10 +227,20 @@ class Saver:
             raise
 
     def _write_metrics(self) -> None:
-        histories, seconds = self.folder.histories(), time.monotonic() - self._began
+        if not (self.settings.metrics_file or self.folder.is_in_place):
+            return  # The directory is gone, or another process may have its lock.
+        histories = []
+        with suppress(FileError):  # The failure of a folder that cannot be read must be shown, too.
+            histories = self.folder.histories()
         try:
-            text = format_metrics(histories, now=time.time(), seconds=seconds, is_successful=not self.failed)
-            replace_text(self._metrics, text, METRICS_MODE)
+            text = format_metrics(
+                histories,
+                now=time.time(),
+                seconds=time.monotonic() - self._began,
+                is_successful=not self.failed,
+                period_seconds=self.settings.every or self.settings.full_every,
+            )
+            write_metrics(self._metrics, text)
         except OSError as error:
             raise FileError(f"cannot write {self._metrics}: {reason_of(error)}") from None
 

@@ -38,7 +38,10 @@ class Exit(AdminError):
     def __init__(self, code: int, text: str | None = None) -> None:
         super().__init__(text)
         self.code = code
-        self.text = text
+
+    @property
+    def text(self) -> str | None:
+        return None if self.args[0] is None else str(self)
 
 
 def command_text(error: Exception) -> str:

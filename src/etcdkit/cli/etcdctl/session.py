@@ -99,6 +99,21 @@ class Session(CommandSession):
         if self.flags.boolean("debug"):
             self._print_settings()
 
+    def renewed(self) -> Session:
+        """Return a session that reads the TLS files and asks DNS again, as a new command would."""
+        self.settle()
+        session = Session(self.flags, self.environment)
+        session._settled = True
+        paths = (self.flags.string(name) for name in ("cert", "key", "cacert"))
+        if any(os.path.exists(path) and not os.path.isfile(path) for path in paths):
+            session._ssl_contexts = self._ssl_contexts  # A pipe, as in --cacert=<(...), can be read only once.
+        return session
+
+    def ask_secrets(self) -> None:
+        """Ask now for the password and the key's passphrase, if they are needed. Both are remembered."""
+        self._credentials()
+        self.ssl_context()
+
     def client(self) -> RpcClient:
         """Return the client for all endpoints; exits with BAD_CONNECTION if it cannot be created."""
         if self._client is None:
@@ -123,7 +138,7 @@ class Session(CommandSession):
                 client.authenticate(self.dial_seconds)
             except (EtcdError, ValueError) as error:
                 client.close()
-                raise Exit(BAD_CONNECTION, str(error)) from None
+                raise Exit(BAD_CONNECTION, str(error)) from error
         return client
 
     def member_client(self, endpoint: str, *, named: str | None = None) -> RpcClient:

@@ -54,6 +54,7 @@ def fake_client(responses=(), *, revision, kvs=()):
         deadline=lambda seconds: None,
         close=lambda: None,
         open_stream=lambda path, deadline: SimpleNamespace(read=read, write=lambda message: None),
+        maintenance=SimpleNamespace(alarms=rpc.AlarmResponse),
         kv=SimpleNamespace(get=get),
         lease=SimpleNamespace(
             time_to_live=lambda lease: rpc.LeaseTimeToLiveResponse(ID=lease, grantedTTL=lease * 10),
@@ -68,6 +69,7 @@ def follower_of(times, *clients):
     access = SimpleNamespace(
         endpoints=["member"],
         new_client=lambda endpoints: next(left),
+        renewed=lambda: access,
         dial_seconds=1,
         command_seconds=1,
     )

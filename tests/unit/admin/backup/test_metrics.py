@@ -19,12 +19,13 @@ def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> N
     (tmp_path / "new").write_bytes(b"12345")
     archives = [Archive(1000, None, 3, tmp_path / "old"), Archive(2500, None, 7, tmp_path / "new")]
 
-    text = format_metrics([History(4, archives)], now=9.0, seconds=1.5, is_successful=False)
+    text = format_metrics([History(4, archives)], now=9.0, seconds=1.5, is_successful=False, period_seconds=60)
 
     assert values_of(text) == {
         "last_attempt_timestamp_seconds": 9,
         "last_attempt_successful": 0,
         "last_attempt_duration_seconds": 1.5,
+        "period_seconds": 60,
         "archives": 2,
         "archives_pending": 0,
         "history": 4,
@@ -32,11 +33,11 @@ def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> N
         "newest_size_bytes": 5,
         "newest_revision": 7,
     }
-    assert len(re.findall(r"(?m)^# TYPE \w+ gauge$", text)) == 9
+    assert len(re.findall(r"(?m)^# TYPE \w+ gauge$", text)) == 10
 
 
 def test_the_file_is_replaced_as_a_whole(tmp_path: Path) -> None:
-    replace_text(tmp_path / "x.prom", format_metrics([], now=1.0, seconds=1.0, is_successful=False), METRICS_MODE)
+    replace_text(tmp_path / "x.prom", "an old and longer text\n", METRICS_MODE)
     replace_text(tmp_path / "x.prom", "new\n", METRICS_MODE)
     assert (tmp_path / "x.prom").read_text() == "new\n"
     assert [path.name for path in tmp_path.iterdir()] == ["x.prom"]

@@ -66,8 +66,10 @@ def _save_into_folder(session: Session) -> None:
     if session.flags.is_given("after-save") and not settings.after_save:
         raise Exit(BAD_ARGS, "empty string is passed to --after-save option")
     session.settle()
-    if not session.endpoints:
+    if not (session.flags.string("discovery-srv") or session.endpoints):
         raise Exit(BAD_ARGS, "no endpoints are given")
+    if settings.every and os.isatty(0):  # The first attempt may be hours away, when nobody is at the terminal.
+        session.ask_secrets()
     signals: list[int] = []
     if settings.incremental and settings.every:  # What it has followed since the last archive is saved first.
         for number in (signal.SIGTERM, signal.SIGINT):
