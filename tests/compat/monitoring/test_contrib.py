@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import subprocess
+from collections import defaultdict
 from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
@@ -12,6 +13,9 @@ from typing import Final
 
 import yaml
 
+from etcdkit.admin.archive.folder import Archive
+from etcdkit.admin.archive.history import History
+from etcdkit.admin.backup.metrics import format_metrics
 from etcdkit.server.metrics.families import FAMILIES
 from tests.clients.machine import find_program, need
 from tests.compat.monitoring.test_metrics_real import scrape
@@ -28,8 +32,9 @@ NEEDS_PEERS_OR_TLS: Final = ("etcd_network_", "etcdkit_certificate_")
 
 
 def rule_expressions() -> list[str]:
+    """Those on the metrics of members."""
     groups = yaml.safe_load(RULES.read_text())["groups"]
-    return [rule["expr"] for group in groups for rule in group["rules"]]
+    return [rule["expr"] for group in groups for rule in group["rules"] if "Backup" not in rule["alert"]]
 
 
 def panel_expressions() -> list[str]:
@@ -80,7 +85,6 @@ def test_every_alert_says_for_how_long_how_bad_and_what() -> None:
 
 
 def test_alerts_on_common_metrics_fire_only_for_etcd(tmp_path):
-    promtool = need("prometheus", partial(find_program, "promtool"))
     series = {}
     for job in ("etcd", "shop"):
         call = f'job="{job}",grpc_type="unary",grpc_method="Put"'
@@ -96,6 +100,41 @@ def test_alerts_on_common_metrics_fire_only_for_etcd(tmp_path):
         "eval_time": "25m",
         "exp_samples": [{"labels": '{job="etcd"}', "value": 3}],
     }
+    check_rules(tmp_path, series, firing)
+
+
+def test_backup_alerts_fire_for_lasting_failures_and_old_archives(tmp_path):
+    def sample(saved_minute, period_minutes, is_successful=True):
+        histories = [History(1, [Archive(saved_minute * 60_000, None, 1, RULES)])]
+        return format_metrics(
+            histories, now=1e9, seconds=1, is_successful=is_successful, period_seconds=period_minutes * 60
+        )
+
+    series = defaultdict(str)
+    for minute in range(61):
+        for instance, text in {
+            "healthy": sample(minute // 10 * 10, 10),
+            "weekly": sample(-6 * 1440, 7 * 1440),
+            "brief": sample(0, 360, minute < 55),
+            "mended": sample(0 if minute < 55 else 55, 10, minute >= 55),
+            "failing": sample(0, 360, minute < 30),
+            "ended": sample(0, 10),
+        }.items():
+            for name, value in re.findall(r"(?m)^(\w+) (\S+)$", text):
+                series[f'{name}{{instance="{instance}"}}'] += f" {value}"
+    firing = {
+        "expr": 'count by (alertname, instance) (ALERTS{alertstate="firing"})',
+        "eval_time": "60m",
+        "exp_samples": [
+            {"labels": '{alertname="EtcdkitBackupFails",instance="failing"}', "value": 1},
+            {"labels": '{alertname="EtcdkitBackupTooOld",instance="ended"}', "value": 1},
+        ],
+    }
+    check_rules(tmp_path, series, firing)
+
+
+def check_rules(tmp_path, series, firing):
+    promtool = need("prometheus", partial(find_program, "promtool"))
     inputs = [{"series": name, "values": values} for name, values in series.items()]
     test = {"interval": "1m", "input_series": inputs, "promql_expr_test": [firing]}
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
