@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import http.client
 import json
-import selectors
 import socket
 import ssl
 import time
@@ -19,10 +19,12 @@ from h2.events import ResponseReceived
 
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.tls.connection import HANDSHAKE_SECONDS
+from etcdkit.transport.tls.handshake_limiter import HANDSHAKES_MAX
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import start_reference_cluster
 from tests.unit.transport import wire
+from tests.unit.transport.tls.secure import secure, settings_of
 
 OPEN_CALLS_MAX = 16_384
 MIB = 1 << 20
@@ -204,41 +206,52 @@ def test_a_large_http1_request_in_small_chunks_is_served(https):
     assert https.getresponse().status == 200
 
 
-def serves_slow_clients(cluster):
-    """Return whether all of 300 clients get a response. Only a run that exceeds the handshake timeout may lose one."""
-    context, address = cluster.tls.context(), ("127.0.0.1", cluster.members[0].running.port)
-    with ExitStack() as stack:
-        clients = []
-        with cluster.members[0].running.paused():
-            for _ in range(300):
-                plain = socket.create_connection(address)
-                client = context.wrap_socket(plain, server_hostname=address[0], do_handshake_on_connect=False)
+class ManualClockLoop(asyncio.SelectorEventLoop):
+    """Real sockets, but time passes only when the test says so."""
+
+    now = 0.0
+
+    def time(self):
+        return self.now
+
+    async def turn_until(self, condition, seconds_per_turn=0.0):
+        give_up = time.monotonic() + PATIENCE_SECONDS
+        while not condition():
+            assert time.monotonic() < give_up, "the condition never became true"
+            self.now += seconds_per_turn
+            await asyncio.sleep(0)
+
+
+def test_no_handshake_of_many_slow_clients_is_dropped(tmp_path):
+    """All clients begin their handshake, and go on only just before the deadline of the first one."""
+    settings, count = settings_of(tmp_path), 300
+    context = ssl.create_default_context(cafile=settings.trusted_ca_file)
+    context.load_cert_chain(settings.cert_file, settings.key_file)
+
+    async def scenario(stack):
+        loop, clients = asyncio.get_running_loop(), []
+        async with secure(settings, places=HANDSHAKES_MAX) as made:
+            for _ in range(count):
+                plain = socket.create_connection(("127.0.0.1", made.port))
+                client = context.wrap_socket(plain, server_hostname="127.0.0.1", do_handshake_on_connect=False)
                 clients.append(stack.enter_context(client))
                 client.setblocking(False)
                 with pytest.raises(ssl.SSLWantReadError):
                     client.do_handshake()
-            deadline = time.monotonic() + HANDSHAKE_SECONDS
-        with selectors.DefaultSelector() as selector:
-            for client in clients:
-                selector.register(client, selectors.EVENT_READ)
-            wait_until(lambda: len(selector.select(0)) == len(clients), "a response to each hello")
+                await loop.turn_until(lambda: len(made.server.unfinished) == len(clients))
+            await loop.turn_until(lambda: len(made.limiter._waiting) == count - HANDSHAKES_MAX)
 
-        try:
+            await loop.turn_until(lambda: loop.now > HANDSHAKE_SECONDS - 0.1, seconds_per_turn=0.01)
+            assert (len(made.server.unfinished), len(made.limiter._waiting)) == (count, 0)
+
             for client in clients:
                 client.settimeout(PATIENCE_SECONDS)
-                client.sendall(b"GET /version HTTP/1.0\r\n\r\n")
-            statuses = {client.recv(12) for client in clients}
-        except OSError as error:
-            statuses = {error}
-        if statuses == {b"HTTP/1.1 200"}:
-            return True
-        assert time.monotonic() >= deadline, f"a client was dropped before the handshake timeout: {statuses}"
-        return False
+                client.sendall(b"hello")
+            await loop.turn_until(lambda: [app.received for app in made.served] == [b"hello"] * count)
+            assert {client.recv(5) for client in clients} == {b"hello"}
 
-
-def test_no_handshake_of_many_slow_clients_is_dropped(cluster):
-    """On a busy machine, all clients begin their handshake long before one of them goes on."""
-    wait_until(lambda: serves_slow_clients(cluster), "a run in which no handshake times out")
+    with ExitStack() as stack, asyncio.Runner(loop_factory=ManualClockLoop) as runner:
+        runner.run(scenario(stack))
 
 
 def test_a_connection_of_a_pool_may_be_silent_for_longer_than_a_request_may_take(https):
