@@ -180,6 +180,7 @@ def test_once_clients_read_every_event_arrives_and_all_accounts_are_empty(seed):
             break
         world.rng.choices(list(WEIGHTS), list(WEIGHTS.values()))[0](world)
         world.watches.check_invariants()
+        assert world.turns.callbacks or not world.watches.has_work, "a lost wake-up"
     else:
         pytest.fail("the load does not make watches wait")
 
@@ -187,6 +188,7 @@ def test_once_clients_read_every_event_arrives_and_all_accounts_are_empty(seed):
         world.release_memory()
     for _ in range(1000):
         world.turns.run()
+        assert not world.watches.has_work, "a lost wake-up"
         for client in world.clients:
             client.read()
 
