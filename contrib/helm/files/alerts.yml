@@ -107,3 +107,14 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "A certificate in {{ $labels.path }} of {{ $labels.instance }} has less than 30 days left."}
+      # These two read the metrics file of `etcdctl snapshot save` (docs/operate/backup.md). Without it they are quiet.
+      - alert: EtcdkitBackupFails
+        expr: "etcd_backup_last_attempt_successful == 0"
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "Backups fail at {{ $labels.instance }}: the log of the backup command has the cause."}
+      - alert: EtcdkitBackupTooOld
+        expr: "time() - etcd_backup_newest_timestamp_seconds > 2 * etcd_backup_period_seconds + 600"
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "The newest backup at {{ $labels.instance }} is {{ $value | humanizeDuration }} old."}
