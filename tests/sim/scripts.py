@@ -202,6 +202,8 @@ def one_late_renewal(run):
     leader, *_ = run.wait_idle()
     run.ask(leader, LeaseGrant(LEASE, 3))
     run.sleep(2.0)
+    # With a fresh confirmation, the renewal does not wait. One that waits also extends the lease on arrival.
+    run.ask(leader, Renew(LEASE + 1))
     run.ask(leader, Renew(LEASE))
 
 
