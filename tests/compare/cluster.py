@@ -132,14 +132,18 @@ def prepare(programs, run_folder):
     """Return the folder whose files slow a member's disk, the environment for that, and a launcher that has it."""
     marks = Path(tempfile.mkdtemp(prefix=".disks-", dir=run_folder))
     environment = hanging_disk(marks) | changing_disk(marks)
-    return marks, environment, ReleaseLauncher(programs, environment)
+    is_upstream = not (programs / "python").exists()
+    return marks, environment, None if is_upstream else ReleaseLauncher(programs, environment)
 
 
 @asynccontextmanager
 async def running_board(trial, size, links=None, environment=None, **options):
     """`options` are those of `start_reference_cluster`. Members with an `environment` of their own are not forked."""
     marks, disk_environment, launcher = prepare(trial.programs, trial.run_folder)
-    options |= {"environment": disk_environment | environment} if environment else {"fork": launcher.fork}
+    if launcher and not environment:
+        options["fork"] = launcher.fork
+    else:
+        options["environment"] = disk_environment | (environment or {})
     binaries = [trial.programs / "etcd"] * size
     with await asyncio.to_thread(start_reference_cluster, trial.folder, size, binaries=binaries, **options) as cluster:
         ids = [compute_member_id((member.peer_url,), TOKEN) for member in cluster.members]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.compare.cluster import Trial
-from tests.compare.scenarios import SCENARIOS, find_intended
+from tests.compare.scenarios import find_intended
 from tests.compare.verdict import INTENDED, NEVER, Round, judge
 from tests.patience import PATIENCE_SECONDS
 
@@ -41,7 +41,7 @@ async def run_round(scenario, trials):
     return Round(*await asyncio.gather(*(run_trial(scenario, trial) for trial in trials)))
 
 
-def compare(name, previous, candidate, run_folder):
+def compare(name, scenario, previous, candidate, run_folder):
     """Return the verdict and its report. The logs stay below `run_folder`, and the data, too, unless it passes."""
     logging.getLogger("etcdkit.client").setLevel("ERROR")  # it warns of each failed call
     folder, rounds, intended = run_folder / name, [], {}
@@ -51,10 +51,11 @@ def compare(name, previous, candidate, run_folder):
             Trial(release.programs, run_folder, folder / f"{len(rounds) + 1}-{side}", limit_seconds)
             for side, release in (("previous", previous), ("candidate", candidate))
         ]
-        rounds.append(asyncio.run(run_round(SCENARIOS[name], trials)))
+        rounds.append(asyncio.run(run_round(scenario, trials)))
         intended |= find_intended(previous.version, name, rounds[-1].previous.waits)
         waits = dict.fromkeys(wait for each in rounds for wait in each.previous.waits)
-        (folder / "waits.txt").write_text("".join(describe(wait, rounds) + "\n" for wait in waits))
+        symptoms = sorted({symptom for each in rounds for symptom in each.previous.symptoms | each.candidate.symptoms})
+        (folder / "waits.txt").write_text("".join(describe(each, rounds) + "\n" for each in [*waits, *symptoms]))
     if verdict.passes:
         for data in list(folder.glob("*/*/")):
             shutil.rmtree(data)
@@ -66,7 +67,8 @@ def report(name, verdict, rounds, intended):
     yield f"{verdict.word:8} {name:56} {summarize(last.previous)} -> {summarize(last.candidate)}"
     harms = {harm for each in rounds for harm in each.candidate.harms}
     longer = rounds[0].longer_waits() if rounds[0].is_complete else ()
-    for finding in sorted({*verdict.findings, *harms, *longer}):
+    symptoms = rounds[0].candidate.symptoms - rounds[0].previous.symptoms
+    for finding in sorted({*verdict.findings, *harms, *longer, *symptoms}):
         yield describe(finding, rounds)
     if verdict.word == INTENDED:
         yield from sorted({intended[finding].reason for finding in verdict.findings})
@@ -89,12 +91,12 @@ def summarize(outcome):
 
 
 def describe(finding, rounds):
-    """Return a wait or a harm with its value in each round."""
+    """Return a wait, a harm or a symptom with its value in each round."""
 
     def value(outcome):
         if finding in outcome.waits:
             return format_wait(outcome.waits[finding])
-        return "yes" if finding in outcome.harms else "-"
+        return "yes" if finding in outcome.harms | outcome.symptoms else "-"
 
     previous = " ".join(value(each.previous) for each in rounds)
     candidate = " ".join(value(each.candidate) for each in rounds)

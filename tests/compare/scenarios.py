@@ -61,11 +61,11 @@ def list_scenarios():
 SCENARIOS = dict(list_scenarios())
 
 
-def select(patterns):
+def select(patterns, scenarios=SCENARIOS):
     """Return the names that contain one of the patterns, or all names. A pattern without a match is an error."""
     selected = []
     for pattern in patterns or ["*"]:
-        found = [name for name in SCENARIOS if fnmatchcase(name, f"*{pattern}*")]
+        found = [name for name in scenarios if fnmatchcase(name, f"*{pattern}*")]
         if not found:
             raise ValueError(f"no scenario matches {pattern!r}")
         selected += found

@@ -45,6 +45,16 @@ def test_one_lucky_round_does_not_end_a_suspicion():
     assert play(OUTAGE, SAME, OUTAGE) == play(OUTAGE, Round(DOWN, DOWN), OUTAGE) == (WORSE, 5)
 
 
+def test_a_symptom_counts_if_it_recurs_and_only_with_the_candidate():
+    demoted = Outcome({"put": 1}, symptoms={"demotion"})
+    new = Round(FAST, demoted)
+
+    assert play(new) == (WORSE, 4)
+    assert play(new, SAME) == (OK, 3)
+    assert play(new, Round(demoted, FAST), new) == (OK, 2)
+    assert play(Round(demoted, demoted)) == play(Round(demoted, FAST)) == (OK, 1)
+
+
 def test_a_gain_does_not_make_up_for_an_outage():
     rounds = [Round(Outcome({"put": NEVER, "read": 1}), Outcome({"put": 1, "read": NEVER}))] * 4
     assert judge(rounds).findings == ["read"]

@@ -8,6 +8,8 @@ Rules
     ends. It counts if ROUNDS_TO_CONFIRM rounds show it, of at most ROUNDS_MAX.
   * A busy machine explains no harm, such as a lost write. One round is enough, unless the previous release does the
     same harm in any round.
+  * A symptom, such as an error that a program got, can depend on luck. It counts if ROUNDS_TO_CONFIRM rounds show it,
+    unless the previous release has it in any round.
   * Only a wait can be intended, never a harm.
   * A round that could not run is repeated, and is no tie. Neither is one in which both releases fail to recover.
 """
@@ -35,6 +37,7 @@ class Outcome:
     harms: set[str] = field(default_factory=set)
     expected: set[str] = field(default_factory=set)  # waits that end if the scenario works
     error: str = ""  # why the scenario could not run to its end
+    symptoms: set[str] = field(default_factory=set)
 
 
 @dataclass
@@ -68,7 +71,7 @@ class Round:
 @dataclass
 class Verdict:
     word: str
-    findings: list[str] = field(default_factory=list)  # names of waits and harms
+    findings: list[str] = field(default_factory=list)  # names of waits, harms and symptoms
 
     @property
     def passes(self):
@@ -84,13 +87,15 @@ def judge(rounds, intended=None):
         return Verdict(NOT_RUN, sorted(harms))
     if not complete:
         return None
-    longer = Counter(name for each in complete for name in each.longer_waits(intended))
+    known_symptoms = {symptom for each in complete for symptom in each.previous.symptoms}
+    worse = Counter(name for each in complete for name in each.longer_waits(intended))
+    worse.update(symptom for each in complete for symptom in each.candidate.symptoms - known_symptoms)
     rounds_left = ROUNDS_MAX - len(complete)
-    suspects = [name for name in longer if longer[name] + rounds_left >= ROUNDS_TO_CONFIRM]
+    suspects = [name for name in worse if worse[name] + rounds_left >= ROUNDS_TO_CONFIRM]
     if not harms and not suspects:
         excused = sorted({name for each in complete for name in each.longer_waits() - each.longer_waits(intended)})
         return Verdict(INTENDED if excused else OK, excused)
-    confirmed = [name for name in suspects if longer[name] >= ROUNDS_TO_CONFIRM]
+    confirmed = [name for name in suspects if worse[name] >= ROUNDS_TO_CONFIRM]
     if confirmed or not rounds_left or ROUNDS_TO_CONFIRM in harms.values():
         return Verdict(WORSE, sorted([*harms, *confirmed]))
     return None
