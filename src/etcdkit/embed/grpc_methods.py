@@ -100,12 +100,8 @@ def _make_slow_calls(server: Server, config: Config) -> SlowCalls:
     return SlowCalls(server.log, slow_seconds=seconds, call_later=server.environment.loop.call_later)
 
 
-def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> GrpcApi:
-    service, raft, tasks, state = server.service, server.raft, server.tasks, server.state
-    renewer, reconfiguration = server.leases.renewer, server.cluster.reconfiguration
-    header, has_leader = _make_header(server), lambda: raft.leader_id != 0
-    dispatcher = Dispatcher(service, header, tasks, _make_slow_calls(server, config))
-    kv = KvApi(
+def _make_kv(server: Server, config: Config, dispatcher: Dispatcher, header: HeaderEncoder) -> KvApi:
+    return KvApi(
         server.reads,
         dispatcher,
         header,
@@ -113,6 +109,14 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         txn_ops_max=config.max_txn_ops,
         checks_sort_order=config.behavior.checks_sort_order,
     )
+
+
+def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> GrpcApi:
+    service, raft, tasks, state = server.service, server.raft, server.tasks, server.state
+    renewer, reconfiguration = server.leases.renewer, server.cluster.reconfiguration
+    header, has_leader = _make_header(server), lambda: raft.leader_id != 0
+    dispatcher = Dispatcher(service, header, tasks, _make_slow_calls(server, config))
+    kv = _make_kv(server, config, dispatcher, header)
     permissions = state.applier.permissions
     lease = LeaseApi(dispatcher, header, state.lessor, server.request_ids, renewer, permissions)
     cluster = ClusterApi(service, dispatcher, header, server.membership, reconfiguration)

@@ -55,8 +55,8 @@ async def overview(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     found = await asyncio.gather(*(_ask(calls, member) for member in members))
     found = sorted(found, key=lambda each: each.name)
     answers = [each.status for each in found if each.status is not None]
-    # A member that is cut off may still name a leader: the newest term counts.
-    newest = max(answers, key=lambda status: status.raftTerm, default=rpc.StatusResponse())
+    # A member that is cut off may name an old leader, or none: the one with the newest entries counts.
+    newest = max(answers, key=lambda it: (it.raftTerm, it.raftIndex, it.leader != 0), default=rpc.StatusResponse())
     voices = [each.voice for each in found]
     names = sorted({_ALARMS.get(alarm.alarm, "UNKNOWN") for alarm in alarms})
     verdict = judge(voices, has_leader=newest.leader != 0, alarms=names)

@@ -158,13 +158,11 @@ class JsonGateway:
                 claim.release()
 
     async def _open(self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin, lines: Lines) -> LocalStream:
-        """Start a streaming call. Raise EtcdError; or Gone after the refusal is sent, in v2's form for streams."""
+        """Start a streaming call. Raise Gone after a refusal is sent, in the form for streams."""
         try:
             return self._methods.open(rpc.path, origin, lines)
         except EtcdError as error:
-            if not self._is_v2:
-                raise
-            await _end_with(exchange, error, is_started=False, is_v2=True)
+            await _end_with(exchange, error, is_started=False, is_v2=self._is_v2)
         await exchange.finish()
         raise Gone
 

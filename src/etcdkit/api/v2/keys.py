@@ -20,7 +20,7 @@ from etcdkit.api.v2.auth_records import User
 from etcdkit.api.v2.exchange import JSON_FIELD, HttpResponse, method_refusal
 from etcdkit.api.v2.key_request import parse_key_request
 from etcdkit.api.v2.unauthorized import Unauthorized
-from etcdkit.base.errors import EtcdError, unexpected
+from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError, Timeout, unexpected
 from etcdkit.base.ids import format_id
 from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.requests.v2_keys import V2Keys
@@ -182,9 +182,8 @@ class KeysHandler:
     def refuse(self, error: V2Error | EtcdError) -> HttpResponse:
         """Return the response to a failed request. Errors without a v2 code are internal errors there."""
         if isinstance(error, EtcdError):
-            error = V2Error(
-                codes.UNAUTHORIZED if isinstance(error, Unauthorized) else codes.RAFT_INTERNAL, error.text, 0
-            )
+            text = Timeout.text if error.code == DEADLINE_EXCEEDED else error.text  # v2 has only one kind of timeout
+            error = V2Error(codes.UNAUTHORIZED if isinstance(error, Unauthorized) else codes.RAFT_INTERNAL, text, 0)
         cause = error.cause.removeprefix(KEYS_NAMESPACE)
         shown = f',"cause":{encode_string(cause)}' if cause else ""
         body = f'{{"errorCode":{error.code},"message":{encode_string(error.message)}{shown},"index":{error.index}}}\n'

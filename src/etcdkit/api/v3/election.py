@@ -88,7 +88,7 @@ class ElectionApi:
 
     async def _observe(self, waiting: WaitingCall, request: v3election_pb2.LeaderRequest) -> None:
         """Observe. Errors inside, such as missing permissions, end the stream without a status text, as in etcd."""
-        queue = local_queue(self._methods, waiting.call, request.name)
+        queue = waiting_queue(self._methods, waiting.call, request.name)
         if waiting.call.metadata(b"hasleader") == b"true":
             self._observers[waiting] = None
         try:

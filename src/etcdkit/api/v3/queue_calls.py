@@ -1,7 +1,7 @@
 """The calls of a lock or an election inside the member, made for the client that asked for it.
 
-Their errors keep their text, but the code becomes Unknown, as with etcd, whose services use its own client. Only a
-stop remains Unavailable, so that the client calls another member.
+Their errors keep their text, but the code becomes Unknown, as with etcd, whose services use its own client. A passed
+deadline keeps its code, and a stop remains Unavailable, so that the client calls another member.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 from google.protobuf.message import Message
 
 from etcdkit.api.v3.local import LocalMethods, Origin
-from etcdkit.base.errors import UNKNOWN, EtcdError, Stopped, Timeout
+from etcdkit.base.errors import DEADLINE_EXCEEDED, UNKNOWN, EtcdError, Stopped, Timeout
 from etcdkit.client.rpc.method import KV_RANGE, WATCH_PATH, Answer, Method
 from etcdkit.client.rpc.queue import Queue
 from etcdkit.pb import rpc_pb2
@@ -34,7 +34,7 @@ class QueueCalls:
 
 
 class WaiterCalls(QueueCalls):
-    """The calls of Lock and Campaign. Their reads wait for a quorum until the client leaves, or the member stops.
+    """The calls of Lock, Campaign and Observe. Reads wait for a quorum until the client leaves or the member stops.
 
     A waiter that failed without a quorum could not delete its key, which would take the lock later.
     """
@@ -69,6 +69,8 @@ class QueueWatch:
 
 
 def _for_client(error: EtcdError) -> EtcdError:
+    if error.code == DEADLINE_EXCEEDED:
+        return EtcdError(error.text, DEADLINE_EXCEEDED)
     return Stopped() if error.text == Stopped.text else EtcdError(error.text, UNKNOWN)
 
 
@@ -78,5 +80,5 @@ def local_queue(methods: LocalMethods, origin: Origin, name: bytes) -> Queue:
 
 
 def waiting_queue(methods: LocalMethods, origin: Origin, name: bytes) -> Queue:
-    """Like `local_queue`, for a client that waits in it."""
+    """Like `local_queue`, for a call that may last."""
     return Queue(WaiterCalls(methods, origin), name)
