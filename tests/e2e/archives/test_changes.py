@@ -29,7 +29,7 @@ from tests.small_disk import MIB, small_disk
 
 both_kinds = pytest.mark.parametrize("kind", [[], ["--incremental"]], ids=["full", "incremental"])
 OFTEN = "--every=300ms"
-HASTY = "--dial-timeout=1s", "--command-timeout=1s"
+HASTY = "--dial-timeout=2s", "--command-timeout=2s"
 
 
 @pytest.fixture(scope="module")

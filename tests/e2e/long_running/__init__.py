@@ -1,0 +1,1 @@
+"""All processes that run for months, beside a cluster whose certificates, addresses and members change."""
