@@ -6,6 +6,7 @@
 #   tools/clients.sh helm     for `make deploy-test`: Helm, with micromamba from conda-forge
 #   tools/clients.sh          all these, Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its etcd 3.5,
 #                             3.6 and 3.7, its benchmark tool, and the scenarios of its raft library
+#   tools/clients.sh faults   for `make program-faults`: with Go, its etcd 3.5 and 3.7; as root PostgreSQL, a JDK and Maven
 #
 # Node is not installed: Debian's npm needs hundreds of packages.
 #
@@ -25,6 +26,7 @@ has() {
     haproxy | nginx) PATH=$PATH:$folder/usr/sbin LD_LIBRARY_PATH=$(echo $folder/usr/lib/*-linux-*) "$1" -v ;;
     postgresql) ls /usr/lib/postgresql/*/bin/initdb ;;
     helm) command -v helm || .clients/helm/bin/helm version ;;
+    java) command -v javac && command -v mvn ;;
     chromium) command -v chromium ;;
     node) command -v node && command -v npm && timeout 20 npm view etcd3@1.1.2 version ;;
     etcd-*) [ -x ".reference/${1#etcd-}/etcdutl" ] ;;
@@ -48,6 +50,7 @@ get() {
     helm)
       command -v micromamba >/dev/null && micromamba create --quiet --yes --prefix "$PWD/.clients/helm" \
         --override-channels --channel conda-forge --no-deps kubernetes-helm=4 ;;
+    java) install default-jdk-headless maven ;;
     chromium) install chromium ;;
     etcd-*) tools/build_etcd.sh "${1#etcd-}" ;;
     benchmark) tools/build_benchmark.sh ;;
@@ -92,6 +95,8 @@ elif [ "${1:-}" = proxies ]; then
   provide haproxy nginx
 elif [ "${1:-}" = helm ]; then
   provide helm
+elif [ "${1:-}" = faults ]; then
+  provide etcd-3.5.36 etcd-3.7.4 postgresql java
 else
   # Go compiles while apt waits for the network and the disk.
   provide etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 benchmark raft-scenarios &

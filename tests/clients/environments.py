@@ -62,6 +62,20 @@ def node_environment(name: str, npm: str, *requirements: str) -> Path:
     return folder
 
 
+def java_environment(name: str, project: Path, source: Path) -> str:
+    """Return a class path with the compiled `source`, and with the dependencies of the Maven `project`."""
+    folder = FOLDER / name
+    with _making(name, [project.read_text(), source.read_text()]) as wanted:
+        if wanted:
+            shutil.rmtree(folder, ignore_errors=True)
+            folder.mkdir(parents=True)
+            shutil.copy(project, folder / "pom.xml")
+            goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
+            _run(["mvn", "--batch-mode", "--quiet", "--file", str(folder), goal, f"-DoutputDirectory={folder}"])
+            _run(["javac", "-cp", f"{folder}/*", "-d", str(folder), str(source)])
+    return f"{folder}:{folder}/*"
+
+
 @contextmanager
 def _making(name: str, asked: Sequence[str]) -> Iterator[bool]:
     """Give whether the environment must be made, and hold off others meanwhile; note that it was made."""

@@ -2,7 +2,7 @@
 
 Rules
   * Everything of a node lies in `folder`: settings, log, database, socket.
-  * The times are the shortest that Patroni allows: a dead primary is noticed after `TTL_SECONDS`.
+  * By default, the times are the shortest that Patroni allows: a dead primary is noticed after `TTL_SECONDS`.
   * `stop` ends Patroni and the postmaster that it left behind, by the pid in postmaster.pid; `kill` does so by SIGKILL.
 """
 
@@ -11,15 +11,21 @@ from __future__ import annotations
 import http.client
 import json
 import os
+import shutil
 import signal
 import subprocess
-from collections.abc import Sequence
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
 import yaml
 
+from tests.clients.environments import python_environment
+from tests.clients.machine import DATABASE_USER, as_a_user, find_postgresql, need
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment, free_port
 
@@ -38,10 +44,28 @@ class Programs:
     prefix: Sequence[str]
 
 
+def install_patroni(version: str) -> Programs:
+    postgresql = need("postgresql", find_postgresql)
+    patroni = python_environment(f"patroni-{version}", f"patroni[etcd3]=={version}", "psycopg[binary]==3.3.9")
+    prefix = as_a_user(str(patroni / "bin/patroni"))
+    if prefix is None:
+        pytest.skip("PostgreSQL refuses to run as root, and nothing here makes an ordinary user of root")
+    return Programs(patroni=patroni, postgresql=postgresql, prefix=prefix)
+
+
+@contextmanager
+def database_folder(programs: Programs) -> Iterator[Path]:
+    """A short path that the database's user may enter, which tmp_path is not."""
+    with tempfile.TemporaryDirectory(prefix="etcdkit-patroni-") as name:
+        if programs.prefix == DATABASE_USER:
+            shutil.chown(name, "postgres", "postgres")
+        yield Path(name)
+
+
 class PatroniNode:
     """`store`: the section of its settings that names the store: `etcd3`, or `etcd` for the v2 API."""
 
-    def __init__(self, folder: Path, name: str, programs: Programs, store: dict[str, Any]) -> None:
+    def __init__(self, folder: Path, name: str, programs: Programs, store: dict[str, Any], **times: int) -> None:
         self.name = name
         self.data_dir = folder / f"{name}.data"
         self.log_path = folder / f"{name}.log"
@@ -50,11 +74,11 @@ class PatroniNode:
         self._programs = programs
         self.rest_port, self.sql_port = free_port(), free_port()
         self._process: subprocess.Popen[bytes] | None = None
-        self.settings_path.write_text(yaml.safe_dump(self._settings(store)))
+        self.settings_path.write_text(yaml.safe_dump(self._settings(store, times)))
 
-    def _settings(self, store: dict[str, Any]) -> dict[str, Any]:
+    def _settings(self, store: dict[str, Any], times: dict[str, int]) -> dict[str, Any]:
         rest, sql = f"127.0.0.1:{self.rest_port}", f"127.0.0.1:{self.sql_port}"
-        times = {"ttl": TTL_SECONDS, "loop_wait": 1, "retry_timeout": 3}
+        times = {"ttl": TTL_SECONDS, "loop_wait": 1, "retry_timeout": 3, **times}
         return {
             "scope": SCOPE,
             "name": self.name,

@@ -6,16 +6,12 @@ Its store `etcd3` uses the v3 API, `etcd` that of v2.
 from __future__ import annotations
 
 import json
-import shutil
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.clients.environments import python_environment
-from tests.clients.machine import DATABASE_USER, as_a_user, find_postgresql, need
-from tests.clients.patroni_node import SCOPE, PatroniNode, Programs
+from tests.clients.patroni_node import SCOPE, PatroniNode, Programs, database_folder, install_patroni
 from tests.ours import ours_binary
 from tests.patience import wait_until
 from tests.reference_cluster import RunningCluster, start_reference_cluster
@@ -25,21 +21,13 @@ LEADS, FOLLOWS = ("leader", "running"), ("replica", "streaming")
 
 @pytest.fixture(scope="module")
 def programs() -> Programs:
-    postgresql = need("postgresql", find_postgresql)
-    patroni = python_environment("patroni", "patroni[etcd3]==3.3.11", "psycopg[binary]==3.3.9")
-    prefix = as_a_user(str(patroni / "bin/patroni"))
-    if prefix is None:
-        pytest.skip("PostgreSQL refuses to run as root, and nothing here makes an ordinary user of root")
-    return Programs(patroni=patroni, postgresql=postgresql, prefix=prefix)
+    return install_patroni("3.3.11")
 
 
 @pytest.fixture
 def folder(programs: Programs) -> Iterator[Path]:
-    """A short path that the database's user may enter, which tmp_path is not."""
-    with tempfile.TemporaryDirectory(prefix="etcdkit-patroni-") as name:
-        if programs.prefix == DATABASE_USER:
-            shutil.chown(name, "postgres", "postgres")
-        yield Path(name)
+    with database_folder(programs) as path:
+        yield path
 
 
 @pytest.fixture
