@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import signal
+import sys
 from typing import Final
 
 from etcdkit.admin.backup.download import download
@@ -68,7 +69,8 @@ def _save_into_folder(session: Session) -> None:
     session.settle()
     if not (session.flags.string("discovery-srv") or session.endpoints):
         raise Exit(BAD_ARGS, "no endpoints are given")
-    if settings.every and os.isatty(0):  # The first attempt may be hours away, when nobody is at the terminal.
+    # The first attempt may be hours away, when nobody is at the terminal.
+    if settings.every and sys.stdin and sys.stdin.isatty():
         session.ask_secrets()
     signals: list[int] = []
     if settings.incremental and settings.every:  # What it has followed since the last archive is saved first.
