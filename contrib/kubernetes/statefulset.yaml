@@ -152,17 +152,19 @@ spec:
                   if urls[first].startswith("https:") and not (flags.peer_cert_file and flags.peer_trusted_ca_file):
                       print("Warning: without flags for a peer certificate and CA, the volume is not checked.", file=sys.stderr)
                       return
-                  mark = data_dir / "of-another-cluster"  # keeps the refusal while the first member is down
+                  mark = data_dir / "maybe-replaced"  # a planned restore sets it, too
                   others = [url for name, url in urls.items() if name not in (first, flags.name)]
-                  if answer := wait_for_first(urls[first], others, flags):
-                      is_unlisted = answer.cluster_id and flags.name not in answer.names
-                      if is_unlisted and read_cluster_id(data_dir) not in ("", answer.cluster_id):
-                          mark.touch()
-                      elif mark.exists():
-                          mark.unlink()
-                  if mark.exists():
+                  answer = wait_for_first(urls[first], others, flags)
+                  if answer is None:
+                      if mark.exists():
+                          refuse(f"another cluster may have replaced that of this volume. Start {first}, which knows", "Old claims")
+                      return
+                  is_unlisted = answer.cluster_id and flags.name not in answer.names
+                  if is_unlisted and read_cluster_id(data_dir) not in ("", answer.cluster_id):
+                      mark.touch()
                       text = f"this volume is of another cluster than that of {first}"
                       refuse(f"{text}. If {first} has the right data, delete the claim data-{flags.name} and this pod", "Old claims")
+                  mark.unlink(missing_ok=True)
 
 
               def main() -> None:

@@ -58,7 +58,7 @@ def test_a_volume_of_another_cluster_is_refused_until_the_first_member_gives_up_
         script.check_cluster(tmp_path / "empty", flags)
         with pytest.raises(SystemExit, match="delete the claim data-etcd-1"):
             script.check_cluster(data_dir, flags)
-    with pytest.raises(SystemExit, match="another cluster"):
+    with pytest.raises(SystemExit, match="Start etcd-0"):
         script.check_cluster(data_dir, flags)
 
     options = {"binary": PROGRAMS / "etcd", "flags": ["--auto-join"], "data_dir": tmp_path / "new", "wait": False}

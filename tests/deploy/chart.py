@@ -66,7 +66,8 @@ class Release(StatefulSet):
         return self.kubectl("exec", pod, "--", "etcdctl", "--dial-timeout=1m", "--command-timeout=1m", *arguments)
 
     def wait_logged(self, pod, text):
-        wait_until(lambda: text in self.kubectl("logs", pod), text, ignoring=AssertionError, pause_seconds=3)
+        script = f"exec 2>&1; kubectl logs {pod} && kubectl logs --previous {pod} || true"
+        wait_until(lambda: text in self.shell(script), lambda: self.shell(script), pause_seconds=5)
 
     def ask_peer_port(self, pod):
         """Return whether the port answers the holder of the last issued certificate."""

@@ -88,7 +88,9 @@ def test_the_first_chart_is_upgraded_and_restored_to_one_member_beside_old_claim
         release.upgrade("members=3,stopped=false")
 
     # A rollback makes no check. The old volumes start first, and are a quorum.
-    release.shell("helm rollback etcd 2; kubectl delete pod etcd-0")
+    release.shell("helm rollback etcd 2")
+    release.wait_logged("etcd-1", "Start etcd-0")
+    release.kubectl("delete", "pod", "etcd-0")
     for pod in ("etcd-1", "etcd-2"):
         release.wait_logged(pod, "of another cluster than that of etcd-0")
     release.upgrade("members=1,stopped=true")
