@@ -29,7 +29,9 @@ async def connect_tcp(
         addresses = sorted(addresses, key=lambda address: _family_of(address) != _family_of(local_address[0]))
     # Bare sockets race, because a protocol must see only one connection.
     sock = await _race_sockets(_alternate_families(addresses), port, local_address)
-    return await loop.create_connection(factory, sock=sock)
+    # Not `create_connection`: if the connection ends at once, uvloop 0.22 and older leave its number in `sock`, which
+    # later closes another file.
+    return await loop.connect_accepted_socket(factory, sock)
 
 
 async def _race_sockets(addresses: list[str], port: int, local_address: tuple[str, int] | None) -> socket.socket:

@@ -132,6 +132,29 @@ def test_a_slow_address_can_still_win_and_the_losers_are_closed(monkeypatch, por
     asyncio.run(run())
 
 
+@pytest.mark.parametrize("run_loop", [asyncio.run, uvloop.run])
+@pytest.mark.parametrize("is_cancelled", [True, False])
+def test_a_connection_that_ends_at_once_is_not_closed_twice(monkeypatch, port, run_loop, is_cancelled):
+    """A socket object that kept its number would later close another file. Only older versions of uvloop show it."""
+
+    async def run():
+        winner = socket.create_connection(("127.0.0.1", port))
+
+        async def race(*_):
+            if is_cancelled:
+                dial.cancel()
+            return winner
+
+        monkeypatch.setattr(host_names, "_race_sockets", race)
+        monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: places("127.0.0.1", "127.0.0.2"))
+        dial = asyncio.create_task(connect_tcp(Closing, "two.test", port))
+        await asyncio.wait([dial])
+        assert dial.cancelled() == is_cancelled
+        return winner
+
+    assert run_loop(run()).detach() == -1
+
+
 def test_the_second_attempt_is_of_the_other_family():
     assert host_names._alternate_families(["::1", "::2", "::3", "127.0.0.1"]) == ["::1", "127.0.0.1", "::2", "::3"]
 
