@@ -10,4 +10,6 @@ WAIT_SECONDS_MAX: Final = 2_000_000.0
 
 def system_timeout(seconds: float | None) -> float | None:
     """Return the timeout for one blocking call. None is no limit."""
-    return None if seconds is None else min(max(seconds, 0.0), WAIT_SECONDS_MAX)
+    if seconds is None or 0.0 <= seconds <= WAIT_SECONDS_MAX:
+        return seconds
+    return min(max(seconds, 0.0), WAIT_SECONDS_MAX)

@@ -106,8 +106,8 @@ class Pool:
         connections = (self._connection(at) for at in self._health.order(first, without))
         race: Race[Connection] = Race(self._dialing.seconds_max, self._health.stagger_seconds(deadline))
         attempts = ((connection, attempt) for connection in connections for attempt in connection.attempts(deadline))
-        winner = race.run(attempts, inf if deadline is None else deadline, self.check_open)
-        self.check_open()
+        winner = race.run(attempts, inf if deadline is None else deadline, self._check_dialing)
+        self._check_dialing()
         error = None
         for connection, cause in race.failures.items():
             error = connection.dial_error(cause)
@@ -140,10 +140,13 @@ class Pool:
 
     def check_open(self) -> None:
         """Raise EtcdError after `interrupt`."""
-        park_if_inherited()
         if self.is_over:
             self.close()
             raise errors.closed_error()
+
+    def _check_dialing(self) -> None:
+        park_if_inherited()
+        self.check_open()
 
     def _connection(self, at: int) -> Connection:
         connection = self._connections[at]

@@ -70,14 +70,11 @@ class _SocketTransport:
 
     def __init__(self, sock: socket.socket) -> None:
         self._sock = sock
-        self._pid = getpid()
         self.closed = False
         # Of the latest request. After it, and while connecting, a write succeeds only if it need not wait.
         self.deadline: float | None = 0.0
 
     def write(self, data: bytes) -> None:
-        if self._pid != getpid():
-            raise ConnectionAbortedError("the connection belongs to the parent process")
         # Not `sendall`: with TLS, its timeout starts again for each record.
         rest: bytes | memoryview = data
         while not self.closed:
@@ -262,8 +259,7 @@ class BlockingChannel:
 
     @property
     def is_connected(self) -> bool:
-        session = self._session
-        return session is not None and session.alive and not session.draining and self._pid == getpid()
+        return self._session is not None and self._session.alive and not self._session.draining
 
     def connect(self, timeout: float | None = None) -> None:
         """Connect now (otherwise the first call does), within `timeout` seconds or the channel's own, if that is less.
@@ -362,6 +358,8 @@ class BlockingChannel:
         deadline: float | None = None,
     ) -> Http2Stream:
         """Start a call, on a new connection if this one has used up its stream ids."""
+        if self._pid != getpid():
+            self._close_broken()
         while True:
             if not self.is_connected:
                 self.connect(None if deadline is None else deadline - monotonic())
@@ -379,7 +377,9 @@ class BlockingChannel:
         self.push()
 
     def push(self) -> None:
-        """Send queued data and dispatch pending events."""
+        """Send queued data and dispatch pending events. Each read begins with this, too."""
+        if self._pid != getpid():
+            self.close()
         try:
             self._endpoint.flush()
         except OSError:
@@ -419,7 +419,7 @@ class BlockingChannel:
     def _receive(self, sock: socket.socket, session: Http2Session, deadline: float | None, *, must_read: bool) -> bytes:
         """Return the next bytes, or nothing if the connection is over. Raise _DeadlinePassed, or the socket's error."""
         keepalive = self._keepalive
-        while session.alive and sock is not self._interrupted_sock and self._pid == getpid():
+        while session.alive and sock is not self._interrupted_sock:
             seconds = inf if deadline is None else deadline - monotonic()
             if must_read:
                 seconds = max(seconds, LATE_READ_SECONDS)
