@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from math import inf
 from time import monotonic
 from typing import Final
@@ -39,6 +39,9 @@ class WatchStream(ABC):
         self._pid = os.getpid()
         self._check: BlockingCall | None = None  # the last health check
         self.state = WatchState(request, len(client.endpoints), can_log_in=client.has_user)
+        self._is_leaderless = False
+        # Gets True when a member without a leader ends or refuses the watch, and False when the watch runs again.
+        self.on_leaderless: Callable[[bool], None] = lambda is_leaderless: None
 
     @property
     def revision(self) -> int:
@@ -130,6 +133,8 @@ class WatchStream(ABC):
                 return
             if lost is None and classify(error) is Failure.TIMED_OUT:  # no member could be reached
                 raise errors.client_error(error) from None
+            if classify(error) is Failure.NO_LEADER:
+                self._set_leaderless(True)
             self.state.note_loss(errors.client_error(error), monotonic())
             self._client.pool.pause(self._client.retry(self.state.attempts, lost, method.WATCH_PATH, error), end)
             if monotonic() >= end:
@@ -151,6 +156,12 @@ class WatchStream(ABC):
         self._client.note_answer()
         if not self.is_closed:
             self._client.on_attempt(None)
+            self._set_leaderless(False)
+
+    def _set_leaderless(self, is_leaderless: bool) -> None:
+        if is_leaderless != self._is_leaderless:
+            self._is_leaderless = is_leaderless
+            self.on_leaderless(is_leaderless)
 
     def _probe(self, stream: BlockingStream) -> None:
         check = self._check if self.state.phase is Phase.CHECKING else None
