@@ -18,11 +18,26 @@ ResultT = TypeVar("ResultT")
 
 
 async def connect_tcp(
-    factory: Callable[[], ProtocolT], host: str, port: int, local_address: tuple[str, int] | None = None
+    factory: Callable[[], ProtocolT],
+    host: str,
+    port: int,
+    local_address: tuple[str, int] | None = None,
+    *,
+    tcp_seconds: float | None = None,
 ) -> tuple[asyncio.Transport, ProtocolT]:
-    """Connect to the address of `host` that accepts first. Raise OSError; ValueError for a name such as a..b."""
-    loop = asyncio.get_running_loop()
+    """Connect to the address of `host` that accepts first. Raise OSError; ValueError for a name such as a..b.
+
+    `tcp_seconds` limits the time after the look-up.
+    """
     addresses = await find_addresses(host)
+    async with asyncio.timeout(tcp_seconds):
+        return await _connect_first(factory, addresses, port, local_address)
+
+
+async def _connect_first(
+    factory: Callable[[], ProtocolT], addresses: list[str], port: int, local_address: tuple[str, int] | None
+) -> tuple[asyncio.Transport, ProtocolT]:
+    loop = asyncio.get_running_loop()
     if len(addresses) == 1:
         return await loop.create_connection(factory, addresses[0], port, local_addr=local_address)
     if local_address is not None:  # the error of an address of the other family says nothing about the peer

@@ -17,7 +17,7 @@ from etcdkit.transport import host_names
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.host_names import connect_tcp
-from etcdkit.transport.http1.fetch import connect
+from etcdkit.transport.http1.fetch import connect, fetch
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.transport.dead_address import dropping
@@ -59,6 +59,26 @@ def test_a_name_that_hangs_is_looked_up_once_and_holds_up_nothing(monkeypatch, p
     monkeypatch.setattr(socket, "getaddrinfo", look_up)
     asyncio.run(run())
     assert [thread.daemon for thread in threads] == [True]
+
+
+def test_the_dial_timeout_of_a_request_begins_after_the_look_up(monkeypatch, port):
+    """A member that joins asks each URL only once, and a look-up takes 5 s if the first name server is down."""
+    found = []
+
+    async def find_slowly(host):
+        await asyncio.sleep(0.05)
+        found.append(host)
+        return ["127.0.0.2"]
+
+    async def run():
+        async with asyncio.timeout(PATIENCE_SECONDS):
+            with pytest.raises(TimeoutError):
+                await fetch(f"http://slow.test:{port}/members", timeout_seconds=None, dial_seconds=0.01)
+
+    monkeypatch.setattr(host_names, "find_addresses", find_slowly)
+    with dropping("127.0.0.2", port):
+        asyncio.run(run())
+    assert found == ["slow.test"]
 
 
 def test_the_blocking_client_shares_a_look_up_that_hangs(monkeypatch):

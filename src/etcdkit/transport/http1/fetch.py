@@ -56,7 +56,7 @@ async def fetch(
     """Send one request and return its response, whatever its status. Raise OSError if there is none.
 
     `https` needs `tls`. `proxy` is the URL of an HTTP proxy. Without `timeout_seconds` the response may come at any
-    time: for requests that wait for an event. `dial_seconds` is as for `connect`, and does not limit a tunnel.
+    time: for requests that wait for an event. `dial_seconds` limits only the TCP handshake, and not that of a tunnel.
     """
     target = split_url(url)
     server, through = server_of(target), split_url(proxy) if proxy else None
@@ -73,7 +73,7 @@ async def fetch(
                 connection = await tls.open(server.hostname, ClientConnection, partial(_tunnel, through, server, tls))
             else:
                 connection = await connect(
-                    server_of(through or target), ClientConnection, tls=tls, dial_seconds=dial_seconds
+                    server_of(through or target), ClientConnection, tls=tls, tcp_seconds=dial_seconds
                 )
         except ValueError as error:  # a name that cannot be looked up, such as a..b
             raise HttpFailed(f"{method} {url}: {error}") from None
@@ -90,18 +90,25 @@ async def fetch(
 
 
 async def connect(
-    url: Url, factory: Callable[[], ProtocolT], *, tls: TlsClient | None, dial_seconds: float | None = None
+    url: Url,
+    factory: Callable[[], ProtocolT],
+    *,
+    tls: TlsClient | None,
+    dial_seconds: float | None = None,
+    tcp_seconds: float | None = None,
 ) -> ProtocolT:
     """Return the protocol that `factory` made, connected to the server of a URL that has a port or names a socket.
 
-    `dial_seconds` does not include the TLS handshake, which has 10 s of its own.
+    `dial_seconds` does not include the TLS handshake, which has 10 s of its own. `tcp_seconds` does not include the
+    look-up either: it is for callers that do not retry, and so would never get the result of a slow one.
     Raise OSError; ValueError for a name that cannot be looked up, such as a..b.
     """
 
     async def dial(make: Callable[[], asyncio.Protocol]) -> Any:
         if url.is_socket:
             return (await asyncio.get_running_loop().create_unix_connection(make, url.address))[1]
-        return (await connect_tcp(make, url.hostname, int(url.port), tls.local_address if tls else None))[1]
+        local_address = tls.local_address if tls else None
+        return (await connect_tcp(make, url.hostname, int(url.port), local_address, tcp_seconds=tcp_seconds))[1]
 
     if not url.is_secure:
         async with asyncio.timeout(dial_seconds):
