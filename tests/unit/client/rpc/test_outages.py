@@ -392,6 +392,18 @@ def test_a_read_ends_with_its_time_if_all_are_silent(run, member):
     assert late.value.code == DEADLINE_EXCEEDED
 
 
+def test_a_watch_reports_once_that_there_is_no_leader(run, member):
+    reports = []
+
+    def start(client):
+        watch = client.watch(watch_request(b"a"))
+        watch.on_leaderless = reports.append
+        return watch.start(PATIENCE_SECONDS)
+
+    run([member(NoLeader(), NoLeader())], start)
+    assert reports == [True, False]
+
+
 def test_streams_go_on_after_an_internal_error(run, member):
     """etcd with TLS ends its streams without a status when it stops."""
     broken = EtcdError("server closed the stream without sending trailers", INTERNAL)
