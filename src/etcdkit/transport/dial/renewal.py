@@ -8,22 +8,25 @@ Rules
   * A context in use is never changed, because a CA could not be removed from it. Changed files lead to a new one.
   * If a file is missing, half written or not usable, the last good one stays in use. The CA file and the key pair
     count separately: a broken key does not keep a removed CA trusted.
-  * A pipe is read only once.
+  * A pipe is read only once. So is a descriptor's path: after a `close`, its number belongs to another file.
   * There is no lock, as in `from_files`.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import ssl
 from collections.abc import Callable
 from functools import partial
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from etcdkit.base.pem import PEM_BYTES_MAX, PemFile, read_blocks, read_pem
 from etcdkit.transport.dial.context import set_successor
 from etcdkit.transport.dial.from_files import FromFiles, TlsFilesError
 from etcdkit.transport.dial.reasons import handshake_reason
+
+_DESCRIPTOR: Final = re.compile(r"/dev/stdin|/(dev|proc/[^/]+)/fd/\d+")
 
 
 class ClientPems(NamedTuple):
@@ -86,7 +89,8 @@ class _File:
         self._given = path
         # A daemon changes its directory later. Links stay unresolved, because Kubernetes swaps them.
         self._path = path if os.path.isabs(path) else os.path.join(os.getcwd(), os.fsdecode(path))
-        self._content: FromFiles[PemFile] = FromFiles([self._path] if os.path.isfile(path) else [], self._read, warn)
+        can_reload = os.path.isfile(path) and not _DESCRIPTOR.fullmatch(os.fsdecode(path))
+        self._content: FromFiles[PemFile] = FromFiles([self._path] if can_reload else [], self._read, warn)
 
     def get(self) -> PemFile:
         return self._content.get()

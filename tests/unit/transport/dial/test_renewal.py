@@ -155,6 +155,22 @@ def test_a_pipe_is_read_once(load, ca, caplog, capsys):
     assert not caplog.messages and not capsys.readouterr().err
 
 
+@pytest.mark.parametrize("folder", ["/dev/fd", "/proc/self/fd", "/proc/{pid}/fd"])
+def test_a_descriptor_whose_number_is_reused_is_not_read_again(load, ca, folder):
+    folder = folder.format(pid=os.getpid())
+    if not os.path.isdir(folder):
+        pytest.skip(f"this system has no {folder}")
+    pair, other = ca.issue("first"), ca.issue("another-user")
+    with pair.cert.open() as cert, pair.key.open() as key:
+        context = load(ca.cert, f"{folder}/{cert.fileno()}", f"{folder}/{key.fileno()}")
+
+        for path, old in (other.cert, cert), (other.key, key):
+            with path.open() as new:
+                os.dup2(new.fileno(), old.fileno())
+
+        assert shown_name(context, ca) == "first"
+
+
 def test_a_process_asks_for_the_password_once(load, ca, monkeypatch):
     answers = ["secret"]
     monkeypatch.setattr("getpass.getpass", lambda *_, **__: answers.pop())
