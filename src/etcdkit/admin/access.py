@@ -33,8 +33,6 @@ class ClusterAccess(Protocol):
     def new_client(self, endpoints: list[str]) -> RpcClient: ...
     def make_async_client(self, endpoints: list[str], *, is_quiet: bool) -> AsyncRpcClient: ...
     def ssl_context(self) -> ssl.SSLContext | None: ...
-    def renewed(self) -> ClusterAccess:
-        """Return the access for a new attempt of an operation that runs for months."""
 
 
 class ClientAccess:
@@ -56,8 +54,11 @@ class ClientAccess:
     def ssl_context(self) -> ssl.SSLContext | None:
         return self._options.ssl_context
 
-    def renewed(self) -> ClusterAccess:
-        return self  # A client keeps its endpoints, and reloads its TLS files itself.
+
+def renew_access(access: ClusterAccess) -> ClusterAccess:
+    """Return the access for a new attempt. One that can find new endpoints has the optional method `renewed`."""
+    renewed: ClusterAccess = access.renewed() if hasattr(access, "renewed") else access
+    return renewed
 
 
 def access_of(client: Client | ClusterAccess) -> ClusterAccess:

@@ -6,11 +6,12 @@ import os
 import pty
 import subprocess
 from contextlib import contextmanager
+from types import SimpleNamespace
 
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from etcdkit.admin import AdminError
+from etcdkit.admin import AdminError, BackupSettings, save_archives
 from etcdkit.admin.archive.folder import archive_name, list_archives
 from etcdkit.admin.archive.lineage import read_histories
 from etcdkit.admin.backup.folder import BackupFolder
@@ -22,7 +23,7 @@ from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
 from tests.e2e.archives.test_archives import metrics, restore
 from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment, free_port
 from tests.reference_cluster import start_reference_cluster
 from tests.small_disk import MIB, small_disk
@@ -202,6 +203,34 @@ def test_a_passphrase_is_asked_for_once_and_a_pipe_is_read_once(cluster, tmp_pat
         assert log.read_text().count("Password of") == (f"--key={pair.key}" in flags)
     for descriptor in (keyboard, terminal, pipe):
         os.close(descriptor)
+
+
+@both_kinds
+def test_backups_go_on_with_the_last_good_tls_file(kind, cluster, tmp_path):
+    trusted, folder = tmp_path / "ca.crt", tmp_path / "archives"
+    trusted.write_bytes(cluster.tls.authority.cert.read_bytes())
+    with service(cluster, folder, OFTEN, "--full-every=300ms", f"--cacert={trusted}", *kind) as archiver:
+        wait_for(archiver, "saved")
+
+        trusted.unlink()
+
+        wait_for(archiver, str(trusted))
+        assert "the last good one stays in use" in archiver.printed
+        put_and_wait(cluster, folder, b"without the file")
+
+
+def test_a_program_may_bring_its_own_access(cluster, tmp_path):
+    access = SimpleNamespace(
+        endpoints=[cluster.endpoints],
+        dial_seconds=PATIENCE_SECONDS,
+        command_seconds=PATIENCE_SECONDS,
+        new_client=lambda endpoints: cluster.client(),
+        make_async_client=pytest.fail,
+        ssl_context=lambda: None,
+    )
+    for _ in range(2):
+        archives = save_archives(access, tmp_path, BackupSettings(incremental=True))
+    assert [archive.is_full for archive in archives] == [True, False]
 
 
 def set_alarm(cluster, member_id, alarm=rpc.CORRUPT):

@@ -21,7 +21,7 @@ from contextlib import suppress
 from itertools import groupby
 from typing import Final
 
-from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess
+from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess, renew_access
 from etcdkit.admin.archive.history import Record
 from etcdkit.admin.archive.key_state import KeyState
 from etcdkit.admin.archive.leases import LeaseTtl
@@ -156,7 +156,7 @@ class Follower:
     def _open_feed(self) -> Feed:
         turn, self.endpoint = self.connects, ""
         self.connects += 1
-        access = self._access.renewed()
+        access = renew_access(self._access)
         if not (endpoints := access.endpoints):
             raise AdminError("no endpoints are given")
         self.endpoint, self.endpoint_count = endpoints[turn % len(endpoints)], len(endpoints)

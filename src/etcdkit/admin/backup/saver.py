@@ -16,7 +16,7 @@ from math import inf
 from pathlib import Path
 from typing import Final
 
-from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess
+from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess, renew_access
 from etcdkit.admin.archive.folder import CLOCK_TOLERANCE_MS, FIRST_REVISION, Archive, is_pending
 from etcdkit.admin.archive.lineage import ENDED, SAME, LineageVerdict, compare
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
@@ -197,7 +197,7 @@ class Saver:
 
     def _download(self, part: Path, endpoints: Sequence[str]) -> None:
         """Download the database of the first endpoint that answers; without `endpoints`, all are tried."""
-        access = self.access.renewed()
+        access = renew_access(self.access)
         failures: list[tuple[str, EtcdError | AdminError]] = []
         for endpoint in endpoints or access.endpoints:
             try:

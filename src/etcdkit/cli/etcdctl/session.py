@@ -100,13 +100,11 @@ class Session(CommandSession):
             self._print_settings()
 
     def renewed(self) -> Session:
-        """Return a session that reads the TLS files and asks DNS again, as a new command would."""
+        """Return a session that asks DNS again, as a new command would."""
         self.settle()
         session = Session(self.flags, self.environment)
         session._settled = True
-        paths = (self.flags.string(name) for name in ("cert", "key", "cacert"))
-        if any(os.path.exists(path) and not os.path.isfile(path) for path in paths):
-            session._ssl_contexts = self._ssl_contexts  # A pipe, as in --cacert=<(...), can be read only once.
+        session._ssl_contexts = self._ssl_contexts  # They reload their files, and keep the last good ones.
         return session
 
     def ask_secrets(self) -> None:

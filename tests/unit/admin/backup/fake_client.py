@@ -69,7 +69,6 @@ def follower_of(times, *clients):
     access = SimpleNamespace(
         endpoints=["member"],
         new_client=lambda endpoints: next(left),
-        renewed=lambda: access,
         dial_seconds=1,
         command_seconds=1,
     )
