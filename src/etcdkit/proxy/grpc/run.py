@@ -183,7 +183,7 @@ class GrpcProxy:
         while True:
             await asyncio.sleep(self._settings.sync_seconds)
             try:
-                found = await client.current.cluster.member_list()
+                found = await client.list_members()
             except EtcdError as error:
                 log_warn(self._log, "Auto sync endpoints failed.", error=error.reason or error.text)
                 continue

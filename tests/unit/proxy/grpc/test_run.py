@@ -102,6 +102,22 @@ def test_members_are_reached_with_the_files_of_the_moment(tmp_path: Path) -> Non
     asyncio.run(run())
 
 
+def test_the_given_endpoints_are_asked_when_all_known_members_are_gone(monkeypatch):
+    listing = method.CLUSTER_MEMBER_LIST.path
+    monkeypatch.setattr("tests.unit.proxy.grpc.scripted_member.UNARY", (*UNARY, listing))
+
+    async def run():
+        async with scripted_member() as balancer:
+            async with running(make_settings(endpoints=[f"http://{balancer.address}"], sync_seconds=0.05)):
+                for _ in range(2):
+                    async with scripted_member(port=free_port()) as member:
+                        found = rpc.MemberListResponse(members=[rpc.Member(clientURLs=[f"http://{member.address}"])])
+                        balancer.answers[listing] = lambda _, found=found: found.SerializeToString()
+                        await until(lambda: member.calls)
+
+    asyncio.run(run())
+
+
 def test_member_list_health_check_and_registration_follow_the_members(monkeypatch):
     listing, grant = method.CLUSTER_MEMBER_LIST.path, method.LEASE_GRANT.path
     monkeypatch.setattr("tests.unit.proxy.grpc.scripted_member.UNARY", (*UNARY, listing, grant))
