@@ -233,6 +233,20 @@ def test_a_program_may_bring_its_own_access(cluster, tmp_path):
     assert [archive.is_full for archive in archives] == [True, False]
 
 
+def test_a_backup_writes_nothing_to_the_cluster(tmp_path):
+    """A write would end a member whose disk is full."""
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, cluster.client() as client:
+
+        def count_entries(folder):
+            before = client.maintenance.status().raftIndex
+            for _ in ("full", "incremental"):
+                assert Archiver(cluster.endpoints, folder, ["--incremental"]).wait() == 0
+            return client.maintenance.status().raftIndex - before
+
+        # A new member writes a few entries itself.
+        assert any(count_entries(tmp_path / name) == 0 for name in "abcd")
+
+
 def set_alarm(cluster, member_id, alarm=rpc.CORRUPT):
     with cluster.client() as client:
         request = rpc.AlarmRequest(action=rpc.AlarmRequest.ACTIVATE, memberID=member_id, alarm=alarm)

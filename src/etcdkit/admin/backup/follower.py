@@ -100,10 +100,10 @@ class Follower:
         try:
             self.feed = self._open_feed()
             self.lost = find_break(self.feed.client, self._state)
-            alarms = self.feed.client.maintenance.alarms()
-            corrupt = list_corrupt(alarms)
+            status = self.feed.client.maintenance.status()
+            corrupt = list_corrupt(status)
             # Other keys than in the archives may be the corruption, and then no new history has begun.
-            if alarms.header.member_id in corrupt or (corrupt and self.lost is not None):
+            if status.header.member_id in corrupt or (corrupt and self.lost is not None):
                 raise AdminError(describe_alarm(corrupt))
             self.feed.confirm()
             if self.lost is None:
@@ -199,7 +199,7 @@ class Follower:
             yield from self._take(response)
         self._ask_leases(feed)
         if self.lost is None:
-            self._has_alarm = bool(list_corrupt(feed.client.maintenance.alarms()))
+            self._has_alarm = bool(list_corrupt(feed.client.maintenance.status()))
             idle = {lease.ID for lease in feed.client.lease.leases().leases}
             idle.difference_update(key.lease for key in self._state.keys.values())
             if len(idle) <= IDLE_LEASES_MAX:

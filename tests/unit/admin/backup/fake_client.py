@@ -54,7 +54,7 @@ def fake_client(responses=(), *, revision, kvs=()):
         deadline=lambda seconds: None,
         close=lambda: None,
         open_stream=lambda path, deadline: SimpleNamespace(read=read, write=lambda message: None),
-        maintenance=SimpleNamespace(alarms=rpc.AlarmResponse),
+        maintenance=SimpleNamespace(status=rpc.StatusResponse),
         kv=SimpleNamespace(get=get),
         lease=SimpleNamespace(
             time_to_live=lambda lease: rpc.LeaseTimeToLiveResponse(ID=lease, grantedTTL=lease * 10),
