@@ -53,9 +53,9 @@ def wait_until(
         time.sleep(pause_seconds)
 
 
-async def until(condition: Callable[[], object]) -> None:
+async def until(condition: Callable[[], object], *, pause_seconds: float = 0.005) -> None:
     """`wait_until` for a test in an event loop. The condition may be a coroutine function."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while not (await found if inspect.isawaitable(found := condition()) else found):
         assert time.monotonic() < deadline, "the condition never held"
-        await asyncio.sleep(0.005)
+        await asyncio.sleep(pause_seconds)
