@@ -19,7 +19,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim crash soak sizes neighbours compare program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim crash soak sizes neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
 
 LIST_TARGETS = awk -F ' *\#\# ' '/^\#\#\# / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* \#\# / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }'
 
@@ -123,6 +123,11 @@ neighbours: dev       ## as root: a client beside fast, slow and hung ones, on m
 
 compare: dev          ## the same faults on the PREVIOUS release and on the checkout, which may not be worse; ARGS=leader for fewer
 	.venv/bin/python -m tests.compare --previous=$(PREVIOUS) --candidate=$(CANDIDATE) $(ARGS)
+
+unhealthy: dev        ## a member of ours and one of upstream in each unhealthy state, as 3.5 and 3.7; needs Go
+	@for version in 3.5.36 3.7.4; do tools/build_etcd.sh $$version || exit; done
+	ETCDKIT_ALL_STATES=1 ETCDKIT_CANDIDATE=$(CANDIDATE) .venv/bin/python -m pytest --numprocesses=4 -rfEs \
+	tests/compat/unhealthy $(ARGS)
 
 program-faults: dev   ## Patroni, jetcd, Go's and Node's clients through faults, here and on upstream; ARGS=jetcd for fewer
 	@tools/clients.sh faults >/dev/null
