@@ -75,6 +75,10 @@ class GrpcApi:
 
     # -- shutdown
 
+    def dismiss_waiters(self) -> None:
+        """End the inner watches of Lock and Election calls that require a leader. Each deletes its key, and fails."""
+        self.local.end_calls(UNAVAILABLE, Stopped.text, only=lambda origin: origin.metadata(b"hasleader") == b"true")
+
     def end_local_calls(self) -> None:
         """End the calls that did not come over a socket: the member stops."""
         for calls in (self.local, self.gateway):

@@ -222,6 +222,8 @@ class Services:
         self._grpc.announce_shutdown()
         if self._web is not None:
             self._web.clients.announce_shutdown()
+        if self._server.raft.leader_id:  # otherwise the deletions would only delay the stop
+            self._api.dismiss_waiters()
 
     def has_clients(self) -> bool:
         return any(mux.connection_count() for mux in self._muxes_of_clients)

@@ -114,12 +114,14 @@ def test_a_request_that_never_ends_delays_the_stop_only_up_to_the_limit(tmp_path
     run(scenario())
 
 
-def test_waiting_clients_do_not_delay_the_stop_and_keep_their_place_in_a_lock(tmp_path):
+@pytest.mark.parametrize("method", ["Lock/Lock", "Election/Campaign"])  # their requests have the same first fields
+@pytest.mark.parametrize("metadata", [[], [(b"hasleader", b"true")]], ids=["plain", "require-leader"])
+def test_waiters_do_not_delay_the_stop_and_keep_their_place_unless_they_require_a_leader(tmp_path, method, metadata):
     async def lock(channel, lease):
         grant = rpc_pb2.LeaseGrantRequest(ID=lease, TTL=3600)
         await channel.unary(RPC_BY_NAME["Lease/LeaseGrant"].path, grant.SerializeToString())
         request = v3lock_pb2.LockRequest(name=b"lock", lease=lease)
-        await channel.unary(RPC_BY_NAME["Lock/Lock"].path, request.SerializeToString())
+        await channel.unary(RPC_BY_NAME[method].path, request.SerializeToString(), metadata=metadata)
 
     async def scenario():
         async with running(tmp_path, enable_v2=True) as etcd:
@@ -136,7 +138,7 @@ def test_waiting_clients_do_not_delay_the_stop_and_keep_their_place_in_a_lock(tm
                 assert caught.value.code == UNAVAILABLE
         async with running(tmp_path, enable_v2=True) as etcd, channel_to(etcd.client_endpoints[0]) as channel:
             found = await channel.unary(RANGE, rpc_pb2.RangeRequest(key=b"lock/2").SerializeToString())
-            assert rpc_pb2.RangeResponse.FromString(found).count == 1
+            assert rpc_pb2.RangeResponse.FromString(found).count == (0 if metadata else 1)
 
     run(scenario())
 

@@ -140,10 +140,11 @@ class LocalMethods:
     def _count(self, method: Method, origin: Origin) -> CallCount:
         return CallCount(method, origin.metadata(b"client-api-version")) if self._are_counted else CallCount(None)
 
-    def end_calls(self, code: int, text: str) -> None:
-        """End every open stream with a status."""
+    def end_calls(self, code: int, text: str, only: Callable[[Origin], bool] | None = None) -> None:
+        """End every open stream with a status, or `only` those of some origins."""
         for stream in list(self._open_streams):
-            stream.fail(code, text)
+            if only is None or only(stream.origin):
+                stream.fail(code, text)
 
     def _find(self, path: bytes) -> UnaryMethod | StreamMethod:
         method = self._methods.get(path)
