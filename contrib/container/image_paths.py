@@ -33,6 +33,13 @@ def is_on_volume(folder: Path) -> bool:
     return folder.stat().st_dev != ROOT.stat().st_dev and not os.statvfs(folder).f_flag & os.ST_RDONLY
 
 
+def is_mounted_by_user(folder: Path) -> bool:
+    """For the image's VOLUME, a runtime otherwise mounts a folder with a random name, which no later container gets."""
+    mounts = [line.split() for line in Path("/proc/self/mountinfo").read_bytes().splitlines()]
+    sources = [fields[3] for fields in mounts if fields[4] == bytes(folder)]
+    return bool(sources) and not re.search(rb"/[0-9a-f]{64}(/|$)", sources[-1])
+
+
 def count_found(base: Path, paths: Sequence[str]) -> int:
     """Count the parts of the relative paths that exist below `base`. A new file counts by its folders."""
     relative = [Path(path) for path in paths if not os.path.isabs(path)]
@@ -57,6 +64,8 @@ def choose_working_dir(paths: Sequence[str], data_dir: str = "") -> Path:
 
 def enter_working_dir_of_tool() -> None:
     """For etcdctl and etcdutl, where any word may be a path."""
+    if os.environ.get("PWD") == os.getcwd():
+        return  # started by a shell, whose next command looks for the files here
     words = [word.partition("=")[2] if word.startswith("-") else word for word in sys.argv[1:]]
     words += [value for name, value in os.environ.items() if name.startswith("ETCDCTL_")]
     enter(choose_working_dir(words))
@@ -79,6 +88,9 @@ def choose_data_dir(name: str, *, prefers_working_dir: bool) -> Path:
         return found[0]
     mounted = [folder for folder in folders if os.path.exists(folder)]
     on_volumes = [folder for folder in folders if folder.parent != DATA_DIR.parent and is_on_volume(folder.parent)]
+    if not prefers_working_dir and is_mounted_by_user(DATA_DIR.parent):
+        # The working directory is then for something else, such as certificates or temporary files.
+        on_volumes = [folder for folder in on_volumes if folder.parent == UPSTREAM_DIR]
     return [*mounted, *on_volumes, DATA_DIR][0]
 
 

@@ -86,6 +86,7 @@ SETUPS = [
     ("3.5 0.7.0", "/data", ".", "--tmpfs=/var/lib/etcd IMAGE --data-dir=data"),
     ("0.7.0", "/x.etcd", ".", "--tmpfs=/var/lib/etcd IMAGE --config-file=conf/etcd.yaml"),
     ("0.7.0", "/var/lib/etcdkit", "data", "IMAGE"),
+    ("0.7.0", "/var/lib/etcdkit", "data", "--tmpfs=/scratch --workdir=/scratch IMAGE"),
     ("0.7.0", "/var/lib/etcdkit", "data", "IMAGE --config-file=conf/etcd.yaml"),
 ]
 
@@ -130,6 +131,7 @@ def test_the_tools_resolve_paths_in_upstreams_directory_and_below_the_root(host,
     ctl(host, member, "snapshot", "save", "first.db")
     ctl(host, member, "snapshot", "save", "backup/second.db")
     host.run("podman", "exec", member, "etcdutl", "snapshot", "restore", "/backup/second.db", "--data-dir=restored")
+    host.run("podman", "exec", member, "sh", "-ec", f"etcdctl {' '.join(TIMEOUTS)} snapshot save third.db; rm third.db")
 
     assert all((tmp_path / name).exists() for name in ("first.db", "other/second.db", "restored/member"))
     assert stop(host, member) == 0
