@@ -68,7 +68,8 @@ spec:
               ASK_SECONDS_MAX = 5
               # DNS caches usually keep a pod's old address for 30 seconds. The wait must end: a quorum needs no particular member.
               WAIT_SECONDS_MAX = 60
-              FLAGS = "name data-dir initial-cluster auto-join-password-file peer-cert-file peer-key-file peer-trusted-ca-file"
+              FLAGS = """name data-dir initial-cluster initial-cluster-state auto-join-password-file
+                  peer-cert-file peer-key-file peer-trusted-ca-file"""
 
 
               class Answer(NamedTuple):
@@ -173,7 +174,9 @@ spec:
                   for name in FLAGS.split():
                       parser.add_argument(f"--{name}", default="")
                   flags, _ = parser.parse_known_args()
-                  if os.path.isfile(flags.auto_join_password_file):
+                  # An existing cluster may have authentication on already. Then a wrong Secret must not stop its members.
+                  may_bootstrap = flags.initial_cluster_state != "existing" and not has_data(Path(flags.data_dir))
+                  if may_bootstrap and os.path.isfile(flags.auto_join_password_file):
                       check_password(Path(flags.auto_join_password_file))
                   if flags.data_dir:
                       check_volume(Path(flags.data_dir))

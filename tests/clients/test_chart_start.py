@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import runpy
+import subprocess
+import sys
 from argparse import Namespace
 
 import pytest
@@ -30,6 +32,19 @@ def test_only_a_password_that_can_be_set_is_accepted(script, tmp_path):
         file.write_bytes(bad)
         with pytest.raises(SystemExit, match="Correct the Secret"):
             script.check_password(file)
+
+
+def test_a_bad_password_stops_only_a_new_cluster(tmp_path):
+    def start(*flags):
+        paths = [f"--data-dir={tmp_path}/etcd", f"--auto-join-password-file={tmp_path}/password"]
+        command = [sys.executable, CHART / "files/start_member.py", *paths, *flags, "--version"]
+        return subprocess.run(command, env={"PATH": str(PROGRAMS)}, capture_output=True, text=True, check=False)
+
+    (tmp_path / "password").write_text("x" * 80)
+    assert "Correct the Secret" in start().stderr
+    assert "etcd Version" in start("--initial-cluster-state=existing").stdout
+    (tmp_path / "etcd/member/wal").mkdir(parents=True)
+    assert "etcd Version" in start().stdout
 
 
 @pytest.mark.parametrize("folder", ["data", ".", "etcd-0.etcd", "restore-1"])
