@@ -142,16 +142,18 @@ def all_first_readers_wait():
         join(start_child(child))
 
 
-def the_first_use_resumes_a_mirror():
+def only_a_read_resumes_a_mirror():
     seen = []
 
     def child():
         with client:
             client.put("config/mode", "new")
-            wait_until(lambda: seen)
+            time.sleep(0.5)  # for an `on_change` that would repeat the parent's work
+            assert not seen
         client.put("config/mode", "newer")
         assert config["mode"].text == "newer"  # the close came before the first read
         config.wait(client.put("config/mode", "newest"))
+        wait_until(lambda: len(seen) == 2)
 
     with client.mirror("config/", on_change=seen.extend) as config:
         join(start_child(child))

@@ -444,7 +444,6 @@ class AsyncClient:
         """
         first, end = self.space.key_or_prefix(key, prefix)
         request = watch_request(first, range_end=end, start_revision=to_number(since or 0, "since"), prev_kv=previous)
-        self._lifecycle.note_use()
         return AsyncWatch(self.open_watch(request), self.space, self)
 
     def lease(self, ttl: int = 10) -> AsyncLease:
@@ -538,7 +537,6 @@ class AsyncClient:
     @property
     def rpc(self) -> AsyncRpcClient:
         """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
-        self._lifecycle.note_use()
         return self._connections.current()
 
     async def call(
@@ -553,7 +551,6 @@ class AsyncClient:
         answer = await client.call(method.KV_RANGE, rpc_pb2.RangeRequest(key=b"price"))
         ```
         """
-        self._lifecycle.note_use()
         try:
             return await self._connections.current((endpoint,) if endpoint else ()).call(target, request, timeout)
         except EtcdError as error:

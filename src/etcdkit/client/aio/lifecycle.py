@@ -15,7 +15,6 @@ There is no mutex: a signal handler, a forked process or the interpreter's exit 
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 from contextlib import suppress
 from time import monotonic
@@ -42,15 +41,6 @@ class AsyncLifecycle:
         self.unsettled: dict[object, tuple[object, object, int]] = {}
         self.transactions: dict[object, object] = {}  # the caller of each running `update` or `transact`
         self.wakers: dict[object, Callable[[], None]] = {}  # for waits that have no connection which `close` could end
-        self.mirrors: dict[int, Callable[[], None]] = {}  # what resumes each open mirror, by its identity
-        self._pid = os.getpid()
-
-    def note_use(self) -> None:
-        """Resume the mirrors at the first use in a forked process. A fork hook must not start their threads."""
-        if self.mirrors and self._pid != os.getpid() and can_wait():
-            self._pid = os.getpid()
-            for resume in self.mirrors.copy().values():
-                resume()
 
     def enter_block(self) -> None:
         self._blocks.append(current_home())

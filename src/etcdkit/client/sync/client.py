@@ -428,7 +428,6 @@ class Client:
         """
         first, end = self.space.key_or_prefix(key, prefix)
         request = watch_request(first, range_end=end, start_revision=to_number(since or 0, "since"), prev_kv=previous)
-        self._lifecycle.note_use()
         return Watch(self.open_watch(request), self.space, self)
 
     def lease(self, ttl: int = 10) -> Lease:
@@ -522,7 +521,6 @@ class Client:
     @property
     def rpc(self) -> RpcClient:
         """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
-        self._lifecycle.note_use()
         return self._connections.current()
 
     def call(
@@ -537,7 +535,6 @@ class Client:
         answer = client.call(method.KV_RANGE, rpc_pb2.RangeRequest(key=b"price"))
         ```
         """
-        self._lifecycle.note_use()
         try:
             return self._connections.current((endpoint,) if endpoint else ()).call(target, request, timeout)
         except EtcdError as error:

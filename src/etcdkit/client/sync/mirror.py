@@ -9,8 +9,9 @@ Rules
     compared with the cluster's keys at its revision before a new stream brings any change. If they differ, or after an
     error, all keys are read again, and `on_change` gets the difference as one step.
   * That comparison follows the start of the stream. Before it, the cluster could be replaced between the two.
-  * In a forked process it resumes at the first read, or the first use of its client. Readers wait until it has caught
-    up. One that cannot wait, or that reads after the client's `close`, gets the last state, and a warning is logged.
+  * In a forked process it resumes at the first read, and no earlier: in a child that only uses the client, `on_change`
+    would repeat the parent's work. Readers wait until it has caught up. One that cannot wait, or that reads after the
+    client's `close`, gets the last state, and a warning is logged.
 """
 
 from __future__ import annotations
@@ -98,7 +99,6 @@ class Mirror(Mapping[str, KeyValue]):
         self._page_seconds = CATCH_UP_SECONDS
         self._resuming: dict[int, threading.RLock] = {}  # by process id: the parent's may be held for ever
         self._catching_up: Flag | None = None  # until a resumed mirror is current; set when readers stop waiting
-        self._is_unread = False  # its client has resumed it, and nothing has read it since
         self._warnings: dict[tuple[int, str], object] = {}  # those of this block, by process id and text
         self.revision = 0
 
@@ -113,9 +113,8 @@ class Mirror(Mapping[str, KeyValue]):
             with self._guard:
                 self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
             self._current_at = monotonic()
-            self._catching_up, self._is_unread, self._warnings = None, False, {}
+            self._catching_up, self._warnings = None, {}
             self._start()
-            self._client._lifecycle.mirrors[id(self)] = self._resume_unread
         except BaseException:
             self._close_watch()  # which also ends the background
             self._following = None
@@ -137,7 +136,6 @@ class Mirror(Mapping[str, KeyValue]):
             raise
         finally:
             self._note(error)
-            self._client._lifecycle.mirrors.pop(id(self), None)
             self._in_block.release()
 
     # -- reading
@@ -257,25 +255,15 @@ class Mirror(Mapping[str, KeyValue]):
         if not self.revision:
             raise RuntimeError("the mirror has not begun: read it in the block of client.mirror(prefix)")
         following = self._following
-        if following is not None and (following.home.is_gone or (self._is_unread and not following.is_caller)):
-            self._resume(is_read=True)
+        if following is not None and following.home.is_gone:
+            self._resume()
 
-    def _resume_unread(self) -> None:
-        if self._following is not None and self._following.home.is_forked and not self._scope.is_closed:
-            with suppress(RuntimeError):  # no thread can start, which must not fail the client's call
-                self._resume(is_read=False)
-
-    def _resume(self, *, is_read: bool) -> None:
+    def _resume(self) -> None:
         """Go on in a forked process, or in the next event loop. Of several callers, only the first one does that."""
         with self._resuming.setdefault(os.getpid(), threading.RLock()):
             old = self._following
-            # For the program, an inherited mirror begins at its first read. So an earlier `close` does not end it.
-            if old is not None and (old.home.is_gone or (self._is_unread and self._scope.is_closed)):
-                old.cancel()
-                self._is_unread = True
+            if old is not None and old.home.is_gone:
                 self._follow_here()
-            if is_read and not self._scope.is_closed:
-                self._is_unread = False
 
     def _follow_here(self) -> None:
         self._guard, self._changed = threading.RLock(), Flag()  # a thread of the parent may have held the guard
