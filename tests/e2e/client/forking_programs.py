@@ -173,6 +173,18 @@ def gevent_patches_after_the_fork():
         join(start_child(child))
 
 
+def eventlet_patches_after_the_fork():
+    def child():
+        import eventlet
+
+        logging.getLogger("eventlet").setLevel(logging.CRITICAL)  # it complains about any late patch
+        eventlet.monkey_patch()
+        assert len(set(together(lambda: client.put("a", ""), 5))) == 5
+
+    client.get("a")
+    join(start_child(child))
+
+
 def a_fork_waits_for_a_step_of_a_handshake():
     import asyncio
 

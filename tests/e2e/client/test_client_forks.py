@@ -26,6 +26,7 @@ tls_env = factories.etcd_env("tls_server")
         ("only_a_read_resumes_a_mirror", "gevent", "etcd_env"),
         ("gevent_patches_after_the_fork", "threads", "etcd_env"),
         ("gevent_patches_after_the_fork", "threads", "tls_env"),
+        ("eventlet_patches_after_the_fork", "threads", "tls_env"),
         ("a_fork_waits_for_a_step_of_a_handshake", "threads", "tls_env"),
     ],
 )

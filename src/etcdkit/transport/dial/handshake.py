@@ -50,8 +50,8 @@ def handshake(
 
 def _wrap(context: ssl.SSLContext, sock: socket.socket, name: str) -> ssl.SSLSocket:
     wrap: Callable[..., ssl.SSLSocket] = context.wrap_socket
-    if ssl.SSLSocket.__module__ == "gevent.ssl" and wrap.__module__ == "ssl":
-        # The context's class is from before gevent's patch, which breaks its method. gevent's own method does this.
+    if ssl.SSLSocket.__module__ in ("gevent.ssl", "eventlet.green.ssl") and wrap.__module__ == "ssl":
+        # The context's class is from before the patch, which breaks its method. The library's own method does this.
         socket_class: Callable[..., ssl.SSLSocket] = ssl.SSLSocket
         wrap = partial(socket_class, _context=context)
     return wrap(sock, server_hostname=name, do_handshake_on_connect=False)
