@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar
 
 import pytest
 
+from etcdkit.testing import left_open
 from etcdkit.testing.failure_log import EMPTIED, logs_shown
 
 if TYPE_CHECKING:
@@ -117,30 +118,8 @@ def _emptied(request: pytest.FixtureRequest, server: str) -> Access:
     if served not in emptied:
         emptied.append(served)
         served.reset()
-        _end_registrations_after(request, served.target.endpoints)
+        left_open.end_after(request, served.target.endpoints)
     return served
-
-
-def _end_registrations_after(request: pytest.FixtureRequest, endpoints: Sequence[str]) -> None:
-    """A registration that the test leaves open would write its key again. Those of wider fixtures began earlier."""
-    from etcdkit.client.aio.registration import OPEN as ASYNC_OPEN
-    from etcdkit.client.sync.registration import OPEN
-
-    def list_open() -> set[Any]:
-        return ({each() for each in OPEN.valuerefs()} | {each() for each in ASYNC_OPEN.valuerefs()}) - {None}
-
-    def end() -> None:
-        for registration in list_open() - earlier:
-            if _ports(endpoints) & _ports(registration._client.options.endpoints):
-                registration._abandon()
-
-    earlier = list_open()
-    request.addfinalizer(end)
-
-
-def _ports(endpoints: Sequence[str]) -> set[str]:
-    """They identify a server for tests, which a client may name with or without a scheme, or as localhost."""
-    return {endpoint.rstrip("/").rpartition(":")[2] for endpoint in endpoints}
 
 
 def async_etcd(server: str = "etcd_server") -> Any:

@@ -20,7 +20,7 @@ from typing import Any
 
 import pytest
 
-from etcdkit.testing import factories, failure_log
+from etcdkit.testing import factories, failure_log, left_open
 
 
 class _AsTheyAre:
@@ -56,6 +56,15 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     report = (yield).get_result()
     if report.failed:
         failure_log.add_logs(item, report)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_fixture_setup(request: pytest.FixtureRequest) -> Generator[None, Any, None]:
+    """Note the registrations that must outlive the test."""
+    earlier = left_open.list_open()
+    yield
+    if request.scope != "function":
+        left_open.of_wider_fixtures.update(left_open.list_open() - earlier)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

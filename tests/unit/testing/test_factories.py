@@ -53,11 +53,20 @@ def service(etcd_server):
     with etcd_server.client(timeout=None).register("wanted", "", ttl=600):
         yield
 
-def test_first(etcd, etcd_env):
+@pytest.fixture(scope="module")
+def late(etcd_server):
+    with etcd_server.client(timeout=None).register("late", "", ttl=600):
+        yield
+
+def test_first(etcd, etcd_env, request):
+    request.getfixturevalue("late")
     etcd.register("left/a", "", ttl=600).__enter__()
     Client(timeout=None).register("left/b", "", ttl=600).__enter__()
 
 def test_next(etcd):
+    while not etcd.get("late", timeout=None):
+        assert any("registration b'late'" == each.name for each in threading.enumerate())
+        time.sleep(0.05)
     while not etcd.get("wanted", timeout=None) or any("left/" in each.name for each in threading.enumerate()):
         assert etcd.count("left/", timeout=None) == 0
         time.sleep(0.05)

@@ -29,6 +29,7 @@ def test_the_plugin_costs_those_nothing_who_do_not_use_it() -> None:
         "etcdkit.testing",
         "etcdkit.testing.factories",
         "etcdkit.testing.failure_log",
+        "etcdkit.testing.left_open",
         "etcdkit.testing.pytest_plugin",
     ]
 
