@@ -6,9 +6,11 @@ import socket
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
+from functools import partial
 
 import pytest
 
+from etcdkit import Client
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.pb.rpc_pb2 import PutRequest
@@ -172,9 +174,33 @@ def test_a_slow_sync_is_logged(tmp_path):
         assert durations and all(float(took.removesuffix("s")) > 1 for took in durations)
 
 
-@pytest.mark.parametrize("follower_sync_ms", [0, 300])
-def test_a_leader_with_slow_snapshots_hands_over_to_faster_disks(tmp_path, follower_sync_ms):
-    """No single sync takes an election timeout, but the log waits for three in a row, and so do keep-alives."""
+def test_a_lease_outlasts_slow_snapshots_beside_slow_followers(tmp_path):
+    binaries, own_flags, disk = [ours_binary("etcd")] * 3, [["--snapshot-count=1"], [], []], changing_disk(tmp_path)
+    with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags, environment=disk) as cluster:
+        leader, follower, _ = cluster.members
+        make_leader(cluster, leader)
+        with cluster.client(follower) as writer, Client(follower.endpoint, timeout=PATIENCE_SECONDS) as client:
+
+            def write_until_saved(count):
+                with suppress(EtcdError):
+                    writer.kv.put(b"k", b"")
+                return leader.count("saved snapshot") >= count
+
+            with client.lease(10) as lease:
+                client.put("held", "", lease=lease)
+                for member in cluster.members:
+                    set_sync_ms(tmp_path, member.running.pid, 300)
+                wait_until(partial(write_until_saved, leader.count("saved snapshot") + 1))
+                set_sync_ms(tmp_path, leader.running.pid, 900)
+                wait_until(partial(write_until_saved, leader.count("saved snapshot") + 4))
+                for member in cluster.members:
+                    set_sync_ms(tmp_path, member.running.pid, 0)
+                assert client.get("held") is not None
+
+
+@pytest.mark.parametrize(("leader_sync_ms", "follower_sync_ms"), [(900, 0), (2700, 300)])
+def test_a_leader_with_slow_snapshots_hands_over_to_faster_disks(tmp_path, leader_sync_ms, follower_sync_ms):
+    """Beside followers that are slow, too, the log must stand still for longer than an election timeout."""
     binaries, own_flags, disk = [ours_binary("etcd")] * 3, [["--snapshot-count=1"], [], []], changing_disk(tmp_path)
     with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags, environment=disk) as cluster:
         leader, follower, _ = cluster.members
@@ -195,7 +221,7 @@ def test_a_leader_with_slow_snapshots_hands_over_to_faster_disks(tmp_path, follo
         saved = leader.count("saved snapshot")
         wait_until(lambda: write_and_count("saved snapshot") > saved, "a snapshot")
 
-        set_sync_ms(tmp_path, leader.running.pid, 900)
+        set_sync_ms(tmp_path, leader.running.pid, leader_sync_ms)
         # Several writers keep the followers' disks busy, so an acknowledgement takes two syncs.
         with ThreadPoolExecutor(WRITERS) as pool:
             for writer in [pool.submit(write_until_transfer) for _ in range(WRITERS)]:
