@@ -114,6 +114,13 @@ DIFFERENCES = (
         questions="proxy .*",
     ),
     Difference(
+        "The proxy reaches a restarted member at once. Upstream's may still be in its backoff.",
+        ours=r"\{header=.*; end",
+        upstream="end: no connection",
+        questions="proxy Lock/Unlock",
+        states="restarted|restored",
+    ),
+    Difference(
         "The proxy ends a watch that requires a leader, as a member does. Upstream's leaves it open.",
         ours="end: 14 etcdserver: no leader",
         upstream=r"|\{events=.*",

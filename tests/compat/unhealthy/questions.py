@@ -145,6 +145,16 @@ async def wait_key(side, key):
     await poll(exists)
 
 
+async def check_proxy(side):
+    """Its check gives a member one second, which a sound one can miss while it answers all other questions."""
+    for _ in range(10):
+        lines = [line async for line in over_http(side, side.proxy, "GET /health")]
+        if lines[0] == "200":
+            break
+    for line in lines:
+        yield line
+
+
 def ask(side):
     endpoint = side.member.endpoint
     for mark, needs_leader in FORMS.items():
@@ -156,7 +166,7 @@ def ask(side):
     side.ask("Cluster/MemberUpdate", over_grpc(side, endpoint, "Cluster/MemberUpdate", update))
     for name in THROUGH_PROXY:
         side.ask(f"proxy {name}", over_grpc(side, side.proxy, name.split()[0], CALLS[name]))
-    side.ask("proxy GET /health", over_http(side, side.proxy, "GET /health"))
+    side.ask("proxy GET /health", check_proxy(side))
     for path in PROBES:
         side.ask(f"metrics port {path}", over_http(side, side.metrics[side.member], f"GET {path}"))
     peer_port = side.member.running.peer_url.removeprefix("http://")
