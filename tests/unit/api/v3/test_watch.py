@@ -72,9 +72,9 @@ class NoSecrets:
 class Server:
     """Store, watchable store and API of one member."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, **store_options) -> None:
         self.backend = Backend.open(directory)
-        self.store = Store(self.backend)
+        self.store = Store(self.backend, **store_options)
         self.store.restore()
         self.turns = Turns()
         self.budget = Budget(MemoryPlan(16 * MIB), self.turns.call_soon)
@@ -114,8 +114,8 @@ class Server:
 
 
 @pytest.fixture
-def server(tmp_path: Path) -> Iterator[Server]:
-    made = Server(tmp_path)
+def server(tmp_path: Path, request) -> Iterator[Server]:
+    made = Server(tmp_path, **getattr(request, "param", {}))
     yield made
     made.watches.check_invariants()
     made.backend.close()

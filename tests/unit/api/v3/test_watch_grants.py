@@ -35,11 +35,11 @@ def test_a_grant_expires_if_its_call_never_fills(server):
     assert len(handler.call.take()) == 5
 
 
+@pytest.mark.parametrize("server", [{"slice_kvs": 2}], indirect=True)
 def test_a_call_keeps_its_turn_if_its_grant_expires_while_the_response_is_built(server):
     count = 3 * GRANTED_STEPS_MAX
     put_keys(server, count, 1)
     delete_keys(server)
-    server.store.slice_kvs = 2
     handler, release = grant_once(server, create(key=b"a", range_end=b"b", prev_kv=True, start_revision=count + 2))
 
     server.turns.run()
