@@ -6,8 +6,7 @@
 Back-pressure: if a call accepts no more data, its stream is blocked in the watchable store, which then makes no events
 for it, and its requests are not read. `on_drain` ends both; the store then syncs the stream, a limited step per turn of
 the event loop. New events are made once for all streams, so they do not wait for the memory budget. Older ones are
-made for each stream, and need room in the budget, unless the stream was up to date a moment ago. Clients that
-read at once pass slow ones in watch_lane.py.
+made for each stream, and need room in the budget: see watch_grants.py.
 
 A new watch of a client that is above its limits is tried again later, and the call's next requests wait behind it.
 Clients take a cancellation as final, and they open all their watches at once after a restart.
@@ -29,11 +28,10 @@ from typing import Final, Protocol
 from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.watch_call import Scheduler, WatchCall
-from etcdkit.api.v3.watch_lane import FastLane
+from etcdkit.api.v3.watch_grants import WatchGrants
 from etcdkit.base.errors import INTERNAL, NoLeader, RequestTooManyRequests, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
-from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX
 from etcdkit.state.watch.response import Item
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.flow.budget import Budget
@@ -45,8 +43,6 @@ MALFORMED_TEXT: Final = "grpc: failed to unmarshal the received message unexpect
 # The longest pause before a delayed watch is tried again grows by the first number, up to the second.
 DELAY_SECONDS_STEP: Final = 0.25
 DELAY_SECONDS_MAX: Final = 4.0
-# A grant that was not used up in so many steps goes to the next stream.
-GRANTED_STEPS_MAX: Final = 100
 
 
 class WatchPermission(Protocol):
@@ -82,12 +78,10 @@ class WatchApi:
         self._has_leader = has_leader
         self._permission = permission or AllWatchesPermitted()
         self._calls: dict[int, WatchCall] = {}  # by the store's stream id
-        self._budget = budget
-        self._granted: dict[WatchCall, int] = {}  # with the steps that are left
         self._is_step_due = False
         self._backlog = Account(budget.streams, "")
-        self._lane = FastLane(budget.reserve, loop, self._on_turn)
-        watches.limit_memory(self._has_room, self._find_response_limit)
+        self._grants = WatchGrants(watches, budget, loop, self._resume)
+        watches.limit_memory(self._grants.has_room, self._grants.find_response_limit)
 
     def open(self, call: Call) -> WatchCall:
         """Open a watch call; the StreamMethod of Watch."""
@@ -97,6 +91,7 @@ class WatchApi:
         call.start()
         stream_id = self._watches.open_stream()
         handler = self._calls[stream_id] = WatchCall(self, call, stream_id, requires_leader=requires_leader)
+        self._grants.on_open(handler)
         return handler
 
     # -- called by the member
@@ -153,11 +148,13 @@ class WatchApi:
             if not handler.is_full:
                 handler.call.resume_reading()
 
+    def is_paused(self, handler: WatchCall) -> bool:
+        return self._grants.is_waiting(handler.stream_id)
+
     def drained(self, handler: WatchCall) -> None:
         handler.is_full = False
-        handler.drains += 1
-        self._lane.release(handler)
         if handler.stream_id in self._calls:
+            self._grants.on_drain(handler.stream_id)
             if not handler.delays:
                 handler.call.resume_reading()
             self._watches.unblock(handler.stream_id)
@@ -167,9 +164,7 @@ class WatchApi:
         """The call is over: remove its watchers. Also called, without effect, for a call that was ended here."""
         if self._calls.pop(handler.stream_id, None) is not None:
             self._watches.close_stream(handler.stream_id)
-            self._lane.withdraw(handler)
-            self._lane.release(handler)
-            self._release(handler)
+            self._grants.on_close(handler.stream_id)
             self._charge_backlog()
 
     def _fail(self, handler: WatchCall, code: int, text: str) -> None:
@@ -191,8 +186,7 @@ class WatchApi:
                 self._fail(handler, INTERNAL, unexpected(error).text)
                 continue
             if handler.is_full:
-                if not handler.is_paused:
-                    self._release(handler)
+                self._grants.on_full(stream_id)
                 origin = handler.web_origin
                 watches.block(stream_id, None if origin is None else origin.is_socket_full)
                 handler.call.pause_reading()
@@ -212,68 +206,11 @@ class WatchApi:
         self._is_step_due = False
         self._watches.sync_step()
         self.flush()
-        for handler, steps in list(self._granted.items()):
-            self._granted[handler] = steps - 1
-            # The grant for a large response stays: it counts the response while that is built.
-            is_expired = steps == 1 and handler.granted_bytes <= OUTBOX_BYTES_MAX
-            if is_expired or not self._watches.has_work or self._watches.is_synced(handler.stream_id):
-                self._release(handler)
+        self._grants.on_step()
 
-    def _count_free_bytes(self) -> int:
-        """Return what a response may take without a grant. Half of the budget stays for other calls."""
-        return self._budget.reserve.unused_bytes - self._budget.total_bytes // 2
-
-    def _find_response_limit(self) -> int:
-        """Return the size of a response that fits, whichever call gets it."""
-        copies = max([handler.copies for handler in self._calls.values()], default=1.0)
-        return max(int(self._count_free_bytes() / copies), OUTBOX_BYTES_MAX)
-
-    def _has_room(self, stream_id: int, size_bytes: int, is_recent: bool) -> bool:
-        """Return whether a stream may get older events now. If not, it waits for a grant."""
-        handler, fits = self._calls[stream_id], True
-        if size_bytes > OUTBOX_BYTES_MAX:
-            size_bytes = int(size_bytes * handler.copies)
-            fits = size_bytes <= self._count_free_bytes()
-        if is_recent and fits and not self._budget.streams.is_exhausted:
-            return True
-        if not fits and handler.granted_bytes < size_bytes and not handler.is_paused:
-            handler.is_next = False  # a grant for a small part does not cover it
-            self._release(handler)
-        if handler.is_next:  # even if its grant has expired: a large revision takes many steps
-            handler.is_next = False
-            return True
-        if handler.claim is None:
-            account = (handler.call.accounts or self._budget.common).streams
-            if account.allows(size_bytes):
-                return True
-            handler.claim = account.claim(max(size_bytes, OUTBOX_BYTES_HIGH), partial(self._on_granted, handler))
-            if handler.claim.is_granted:
-                self._granted[handler] = GRANTED_STEPS_MAX
-            elif not self._watches.has_slow_client(stream_id):
-                self._lane.join(handler, size_bytes)
-        return handler.claim.is_granted
-
-    def _on_turn(self, handler: WatchCall) -> None:
-        claim = handler.claim
-        assert claim is not None and claim.is_waiting
-        claim.release()
-        handler.claim = claim.account.take(0)  # the part is counted when it is written
-        self._on_granted(handler)
-
-    def _on_granted(self, handler: WatchCall) -> None:
+    def _resume(self, handler: WatchCall) -> None:
         if handler.call.closed:  # when thousands of calls end at once, `on_close` comes many turns later
             self.closed(handler)
-            return
-        self._granted[handler] = GRANTED_STEPS_MAX
-        self._lane.withdraw(handler)
-        handler.is_next = True
-        self._watches.resume(handler.stream_id)
-        self._step_soon()
-
-    def _release(self, handler: WatchCall) -> None:
-        if handler.claim is not None:
-            handler.claim.release()
-            handler.claim = None
-            self._granted.pop(handler, None)
-            if not handler.is_full:
-                self._lane.release(handler)
+        else:
+            self._watches.resume(handler.stream_id)
+            self._step_soon()

@@ -12,7 +12,6 @@ from typing import Final, Protocol
 
 from etcdkit.api.v3.local import LocalCall, WebOrigin
 from etcdkit.state.watch.response import Item
-from etcdkit.transport.flow.pool import Claim
 from etcdkit.transport.grpc.call import Call
 
 # From this size on, a response is not copied for each of its receivers.
@@ -34,6 +33,8 @@ class CallOwner(Protocol):
 
     def handle(self, handler: WatchCall, message: bytes) -> None: ...
 
+    def is_paused(self, handler: WatchCall) -> bool: ...
+
     def drained(self, handler: WatchCall) -> None: ...
 
     def closed(self, handler: WatchCall) -> None: ...
@@ -42,7 +43,7 @@ class CallOwner(Protocol):
 class WatchCall:
     """One call of Watch: the transport's StreamHandler."""
 
-    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "claim", "is_next", "drains", "delays", "_owner")
+    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "delays", "_owner")
 
     def __init__(self, owner: CallOwner, call: Call, stream_id: int, *, requires_leader: bool) -> None:
         self._owner = owner
@@ -50,18 +51,11 @@ class WatchCall:
         self.stream_id = stream_id
         self.requires_leader = requires_leader
         self.is_full = False
-        self.claim: Claim | None = None  # for older events
-        self.is_next = False  # it has waited for a grant, and has not used it yet
-        self.drains = 0  # how often its client has read all of a full call
         self.delays = 0  # how often the request that waits for the limits was tried; 0: none waits
 
     @property
     def is_paused(self) -> bool:
-        return self.claim is not None and self.claim.is_waiting
-
-    @property
-    def granted_bytes(self) -> int:
-        return self.claim.size if self.claim is not None and self.claim.is_granted else 0
+        return self._owner.is_paused(self)
 
     @property
     def copies(self) -> float:

@@ -13,7 +13,7 @@ import pytest
 
 from etcdkit.api.v3.watch import MALFORMED_TEXT, WatchApi
 from etcdkit.api.v3.watch_call import WatchCall
-from etcdkit.api.v3.watch_lane import PARTS_MAX
+from etcdkit.api.v3.watch_grants import PARTS_MAX
 from etcdkit.base.errors import EtcdError, NoLeader
 from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdkit.api.v3.watch import GRANTED_STEPS_MAX
+from etcdkit.api.v3.watch_grants import GRANTED_STEPS_MAX
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.test_watch import create, fill_all
 from tests.unit.api.v3.test_watch import server as server

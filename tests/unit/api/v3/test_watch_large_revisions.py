@@ -6,7 +6,7 @@ import tracemalloc
 import pytest
 
 from etcdkit.api.v3.local import LocalCall, WebOrigin
-from etcdkit.api.v3.watch import GRANTED_STEPS_MAX
+from etcdkit.api.v3.watch_grants import GRANTED_STEPS_MAX
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.answer import SLICE_KVS
 from etcdkit.state.watch.unsynced import MOMENT_TICKS
