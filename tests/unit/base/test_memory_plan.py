@@ -8,7 +8,7 @@ import pytest
 from etcdkit.base.memory_limit import default_budget_bytes
 from etcdkit.base.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
 from etcdkit.storage.backend.cache import VERSION_BYTES_MAX
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 
 MIB = 1 << 20
 DOCS = Path(__file__).parents[3] / "docs"

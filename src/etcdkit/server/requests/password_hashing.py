@@ -22,7 +22,7 @@ from typing import Final, TypeVar
 from etcdkit.base.errors import EtcdError, Stopped
 from etcdkit.base.log import log_warn
 from etcdkit.server.requests.password_queue import Caller, PasswordQueue
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 
 COST_MIN: Final = 4
 COST_MAX: Final = 31

@@ -13,7 +13,7 @@ from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import UNAVAILABLE, Canceled, RequestTooManyRequests
 from etcdkit.base.memory_plan import WAITING_LOGIN_BYTES
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 
 # Many more than there are threads, because equal logins can share only a computation that is started.
 STARTED_MAX: Final = 128

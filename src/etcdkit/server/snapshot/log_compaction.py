@@ -26,7 +26,7 @@ from etcdkit.pb.raft_values import ConfState, Entry
 from etcdkit.raft.sizes import payload_size
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.snapshot.log_spill import LogSpill
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 
 # The log is compacted after so many entries (upstream's memorySnapshotCount), or so many bytes.
 STEP_ENTRIES: Final = 100

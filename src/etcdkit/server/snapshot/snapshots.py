@@ -27,7 +27,7 @@ from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.storage.backend.bucket_store import ServerBackend
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 from etcdkit.transport.peer import PeerNetwork
 
 _ABOVE_ALL_INDEXES: Final = 1 << 64

@@ -14,7 +14,7 @@ from typing import Final
 from etcdkit.base.memory_plan import CHILD_BYTES
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, EXCLUSIVE, MAP_READERS, Task
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 
 POLL_SECONDS: Final = 0.02
 

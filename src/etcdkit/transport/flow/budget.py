@@ -21,7 +21,8 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from etcdkit.base.memory_plan import MemoryPlan
-from etcdkit.transport.flow.pool import Account, CallSoon, Pool, Reserve
+from etcdkit.transport.flow.pool import Account, CallSoon, Pool
+from etcdkit.transport.flow.reserve import Reserve
 from etcdkit.transport.flow.sizes import RESPONSE_BYTES_MAX
 from etcdkit.transport.flow.stalls import Stalls
 

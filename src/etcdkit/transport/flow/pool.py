@@ -26,7 +26,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.base.memory_plan import CHILD_BYTES, STANDBY_BYTES, MemoryPlan
+from etcdkit.transport.flow.reserve import Reserve
 
 # Rule 4 applies once others have got so many times the size of the claim.
 OVERTAKEN_TIMES: Final = 16
@@ -38,75 +38,6 @@ CallSoon = Callable[[Callable[[], None]], object]
 
 def _ignore_grant() -> None:
     """The callback of a claim that does not wait."""
-
-
-class Reserve:
-    """The memory beyond the pools' shares: for slow clients, data that cannot wait, and snapshot processes."""
-
-    def __init__(self, plan: MemoryPlan) -> None:
-        self.plan: Final = plan
-        self.limit_bytes = plan.reserve_bytes
-        self.pools: Final[list[Pool]] = []  # each adds itself
-        # What is in use outside the pools. Its owners report it.
-        self.child_bytes = 0
-        self.login_bytes = 0
-        self.index_bytes = 0
-        self.follower_bytes = 0
-        self._index_bytes_max: Final = plan.index_bytes
-        self._overdraft_bytes: Final = plan.overdraft_bytes
-        self._margin_bytes: Final = plan.budget_bytes // 8  # stays free for small claims
-
-    @property
-    def shortfall_bytes(self) -> int:
-        """What has outgrown the key index's part. It is not lent. But ending calls would not free it."""
-        return max(self.index_bytes + self.follower_bytes - self._index_bytes_max, 0)
-
-    @property
-    def _usable_bytes(self) -> int:
-        """The plan has room for one child process. Further ones take theirs from here."""
-        return self.limit_bytes - max(self.child_bytes - CHILD_BYTES, 0)
-
-    @property
-    def spare_bytes(self) -> int:
-        """What is left if all pools fill their shares. It may be negative."""
-        size = self._usable_bytes - self._margin_bytes - self.shortfall_bytes
-        for pool in self.pools:
-            size -= pool.debt_bytes
-        return size
-
-    @property
-    def free_bytes(self) -> int:
-        """What is left now, with the unused parts of the shares, and the overdraft."""
-        size = self.plan.budget_bytes + max(self._usable_bytes, self._margin_bytes)
-        standby_bytes = STANDBY_BYTES - self.login_bytes - min(self.child_bytes, CHILD_BYTES) - self.shortfall_bytes
-        for pool in self.pools:
-            size -= pool.used_bytes - pool.excess_bytes
-            standby_bytes -= pool.excess_bytes
-        return size + min(max(standby_bytes, 0), self._overdraft_bytes)
-
-    @property
-    def unused_bytes(self) -> int:
-        """As `free_bytes`, but the pools' excess counts in full."""
-        size = self.plan.budget_bytes + self.limit_bytes + self._overdraft_bytes
-        return min(self.free_bytes, size - sum([pool.used_bytes for pool in self.pools]))
-
-    @property
-    def is_exhausted(self) -> bool:
-        return self.free_bytes < self._margin_bytes
-
-    @property
-    def is_exhausted_by_streams(self) -> bool:
-        """Whether the margin would be free if the streams kept to their share and their loan."""
-        size = self.free_bytes
-        for pool in self.pools:
-            if pool.kind == "streams":
-                size += pool.debt_bytes - pool.borrowed_bytes
-        return self.is_exhausted and size >= self._margin_bytes
-
-    def wake_pools(self) -> None:
-        for pool in self.pools:
-            if pool.waiting_count:
-                pool.serve_soon()
 
 
 class Pool:

@@ -16,7 +16,7 @@ from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.requests import password_hashing as module
 from etcdkit.server.requests import password_queue
 from etcdkit.server.requests.password_hashing import PasswordHasher, PasswordTooLong
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 from tests.unit.transport.flow.by_hand import ByHand
 
 

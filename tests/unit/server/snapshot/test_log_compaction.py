@@ -14,7 +14,7 @@ from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.snapshot.log_compaction import LogCompactor
 from etcdkit.server.snapshot.log_spill import LogSpill
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 
 MIB = 1 << 20
 LARGE = bytes(MIB)  # all entries share it

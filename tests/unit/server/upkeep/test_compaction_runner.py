@@ -19,7 +19,7 @@ from etcdkit.server.pauses import Pauses
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.mvcc.store import Store
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 from tests.unit.event_loop import run, until
 from tests.unit.state.mvcc.store_on_disk import open_store
 

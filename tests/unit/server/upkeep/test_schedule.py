@@ -13,7 +13,7 @@ from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.storage import maintenance_rules
 from etcdkit.storage.backend import deletion_budget
 from etcdkit.storage.maintenance_rules import Task, compaction_leaves_max
-from etcdkit.transport.flow.pool import Reserve
+from etcdkit.transport.flow.reserve import Reserve
 from tests.unit.event_loop import run, until
 from tests.unit.server.upkeep.aged_member import MIB, aged_member, compact, request_compaction
 from tests.unit.transport.flow.by_hand import ByHand
