@@ -6,12 +6,8 @@
     |  first half  |  borrowed from the reserve  |  second half  |
     '---------------- open room -----------------'--- headroom --'
 
-A claim is granted if one of these holds:
-  1. It fits into the open room. So none waits for a slow client while the member has memory to spare.
-  2. It is small: the account stays within a minimum, or the claim leaves twice its size of the headroom free.
-  3. Its client has been prompt, and no other client uses this rule. Size cannot tell it from slow ones of its kind.
-  4. It may have any size: at most half of the pool is in use. Or the member can afford it, and either half of the
-     headroom is free, or others have overtaken it for long.
+The table "Grant rules" in docs/internals/memory.md says when a claim waits, and why. Its numbers are used here:
+`maybe_grant` has rule 1, `allows` has rules 2 to 10, and `_is_overdue` has rule 11.
 
 What does not fit of one message is the pool's excess. It takes no headroom, so a huge response stops no small one.
 
@@ -28,7 +24,7 @@ from typing import Final
 
 from etcdkit.transport.flow.reserve import Reserve
 
-# Rule 4 applies once others have got so many times the size of the claim.
+# Rule 11 applies once others have got so many times the size of the claim.
 OVERTAKEN_TIMES: Final = 16
 # Grants in one turn of the event loop, which take about a millisecond.
 GRANTS_AT_ONCE_MAX: Final = 256
@@ -68,7 +64,7 @@ class Pool:
         self._shared = Account(self, "")
         self._excess_holder = self._shared
         self._held_before_bytes = 0  # by that account: what it holds above this is the rest of its message
-        self._prompt_holder: Account | None = None  # uses rule 3, until it holds nothing
+        self._prompt_holder: Account | None = None  # uses rule 4, until it holds nothing
         reserve.pools.append(self)
 
     @property
@@ -106,18 +102,23 @@ class Pool:
 
     def allows(self, account: Account, size: int) -> bool:
         """Return whether a new claim need not wait."""
-        return self._has_room(account, size) or self._admits_prompt(account, size)
-
-    def _has_room(self, account: Account, size: int) -> bool:
-        if not self.used_bytes or account.used_bytes + size <= self.minimum_bytes:
+        if not self.used_bytes:  # rule 2
+            return True
+        if account.used_bytes + size <= self.minimum_bytes:  # rule 3
+            return True
+        if self._admits_prompt(account, size):  # rule 4
             return True
         if self._borrows and self._reserve.is_exhausted:
-            if not self.is_tight and self._reserve.is_exhausted_by_streams:
+            if not self.is_tight and self._reserve.is_exhausted_by_streams:  # rule 5
                 return True  # watch events cannot wait and end no call, so they may have taken the margin, too
-            return 3 * size <= self._reserve.free_bytes and self._is_small(account, size)
-        if not self.is_tight or size <= self.open_bytes:
+            return 3 * size <= self._reserve.free_bytes and self._is_small(account, size)  # rule 6
+        if not self.is_tight:  # rule 7
             return True
-        return self._is_small(account, size) or self._passes_flood(account, size)
+        if size <= self.open_bytes:  # rule 8
+            return True
+        if self._is_small(account, size):  # rule 9
+            return True
+        return self._passes_flood(account, size)  # rule 10
 
     def _passes_flood(self, account: Account, size: int) -> bool:
         """A flood takes back each byte that it releases, so room for a larger claim would never add up."""
@@ -236,7 +237,7 @@ class Pool:
             self._overtaken_bytes += size
 
     def _note_exception(self, account: Account, size: int) -> None:
-        """Rules 3 and 4 each serve one client at a time."""
+        """Rule 4 and the excess each serve one client at a time."""
         if size <= self.open_bytes or self._is_small(account, size):
             return
         if self._admits_prompt(account, size):
@@ -318,7 +319,7 @@ class Account:
         self.peer: Final = peer
         self.used_bytes = 0
         self.is_prompt = False  # the connection's last large message took only a moment
-        self.has_large_claims = False  # one got over a quarter of the pool by rule 1, since the account was last empty
+        self.has_large_claims = False  # one got over a quarter of the pool as open room, since the account was empty
 
     def allows(self, size: int) -> bool:
         return self.pool.allows(self, size)

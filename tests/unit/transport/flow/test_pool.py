@@ -38,6 +38,18 @@ def test_an_empty_pool_grants_one_claim_even_if_the_reserve_is_exhausted(hand):
     assert [bool(lists(hand).try_claim(3 * MIB)) for _ in range(2)] == [True, False]
 
 
+@pytest.mark.parametrize(("used_bytes", "is_granted"), [(1, True), (20 * MIB, True), (20 * MIB + 1, False)])
+def test_a_half_empty_pool_grants_a_claim_of_any_size(hand, used_bytes, is_granted):
+    lists(hand).take(used_bytes)
+    assert lists(hand).allows(1000 * MIB) == is_granted
+
+
+def test_one_connection_may_take_the_whole_open_room(hand):
+    account = lists(hand)
+    account.take(40 * MIB)
+    assert account.allows(97 * MIB) and not account.allows(98 * MIB)
+
+
 def flood(hand, kind, size, connections=1000):
     """Claim more than the member has, and keep it. Return the accounts."""
     accounts = [getattr(hand.budget.open_accounts("a:1"), kind) for _ in range(connections)]
