@@ -33,6 +33,7 @@ from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, Value, cu
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.semaphore import AsyncSemaphore
 from etcdkit.client.aio.stm import AsyncStm, run_transaction, update_key
+from etcdkit.client.aio.store import borrow_rpc
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.core.failure import explain
@@ -397,7 +398,7 @@ class AsyncClient:
         ```
         """
         try:
-            return (await self.rpc.lease.keep_alive_once(lease_id(lease), timeout=timeout)).TTL
+            return (await borrow_rpc(self).lease.keep_alive_once(lease_id(lease), timeout=timeout)).TTL
         except EtcdError as error:
             raise explain(error) from None
 
@@ -537,7 +538,12 @@ class AsyncClient:
     @property
     def rpc(self) -> AsyncRpcClient:
         """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
+        # async only
         return self._connections.current()
+        # end
+        # sync: return self._connections.current(is_exposed=True)
+
+    _plain_rpc = rpc  # see `borrow_rpc`
 
     async def call(
         self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: float | None = USE_DEFAULT

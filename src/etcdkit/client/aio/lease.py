@@ -11,7 +11,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lifecycle import END_SECONDS
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag, detach, shielded, sleep
-from etcdkit.client.aio.store import AsyncStore
+from etcdkit.client.aio.store import AsyncStore, borrow_rpc
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.failure import CLOSED_REASON, is_transient
 from etcdkit.client.log import logger
@@ -117,7 +117,9 @@ class AsyncLease:
         """Return False if another attempt may help. A lease that cannot be revoked ends by itself."""
         for client in (self._keeper.client, self._keeper.spare):
             try:
-                await client.rpc.call(REVOKE, rpc.LeaseRevokeRequest(ID=number), max(deadline - monotonic(), 0.0))
+                await borrow_rpc(client).call(
+                    REVOKE, rpc.LeaseRevokeRequest(ID=number), max(deadline - monotonic(), 0.0)
+                )
                 return True
             except EtcdError as error:
                 if error.reason != CLOSED_REASON:
@@ -136,7 +138,7 @@ class AsyncLease:
     async def _renew(self, stopping: AsyncFlag) -> None:
         """Renew the lease until it is lost, or no longer wanted."""
         number, lost = self.id, self.lost  # the next block has others
-        client = self._keeper.client.rpc
+        client = borrow_rpc(self._keeper.client)
         renewal = client.lease.renewal(number)
         pause = self.ttl / KEEP_ALIVES_PER_TTL
         try:
@@ -146,15 +148,15 @@ class AsyncLease:
                     logger().warning("lease %x is lost: it was not renewed for %d s", number, self.ttl)
                 if lost.is_set():
                     return
-                if client is not self._keeper.client.rpc:  # it was closed
+                if client is not borrow_rpc(self._keeper.client):  # it was closed
                     renewal.close()
-                    client = self._keeper.client.rpc
+                    client = borrow_rpc(self._keeper.client)
                     renewal = client.lease.renewal(number)
                 try:
                     answer = await renewal.renew(lost.expires_at - began_at)
                 except EtcdError as error:
                     logger().info("lease %x was not renewed: %s", number, error.reason or error)
-                    was_closed = client is not self._keeper.client.rpc
+                    was_closed = client is not borrow_rpc(self._keeper.client)
                     pause = 0.0 if was_closed else min(RETRY_SECONDS, self.ttl / KEEP_ALIVES_PER_TTL)
                     continue
                 if answer.TTL <= 0:

@@ -14,7 +14,7 @@ from etcdkit.base.files import open_private
 from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.runtime import sync_file
 from etcdkit.client.aio.scope import AsyncScope
-from etcdkit.client.aio.store import AsyncStore
+from etcdkit.client.aio.store import AsyncStore, borrow_rpc
 from etcdkit.client.core.attempts import leader_endpoints
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
@@ -143,7 +143,7 @@ class AsyncMaintenance:
         ```
         """
         try:
-            await self._client.rpc.maintenance.disarm()
+            await borrow_rpc(self._client).maintenance.disarm()
         except EtcdError as error:
             raise explain(error) from None
 
@@ -178,7 +178,7 @@ class AsyncMaintenance:
         """
         part = Path(f"{path}.part")
         try:
-            await download_snapshot(self._client.rpc, part, USE_DEFAULT)
+            await download_snapshot(borrow_rpc(self._client), part, USE_DEFAULT)
             part.replace(path)
         except EtcdError as error:
             raise explain(error) from None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from typing import Protocol
+from typing import Any, Protocol
 
 from google.protobuf.message import Message
 
@@ -32,3 +32,13 @@ class AsyncStore(Protocol):
     async def put(self, key: Text, value: Text, *, lease: int = ..., timeout: float | None = ...) -> int: ...
 
     def open_watch(self, request: WatchCreateRequest) -> AsyncWatcher: ...
+
+
+def borrow_rpc(client: Any) -> AsyncRpcClient:
+    """Return `client.rpc` for a use that ends before its thread, so that the next thread may have the connections."""
+    plain = getattr(type(client), "_plain_rpc", None)
+    if plain is None or plain is not type(client).rpc:  # a thin client, a mock, or a subclass with its own `rpc`
+        borrowed: AsyncRpcClient = client.rpc
+    else:
+        borrowed = client._connections.current()
+    return borrowed

@@ -20,6 +20,8 @@ from etcdkit.transport.grpc.race import Attempt, Race
 
 # A connection that was idle for so long is checked before it is used. The check takes about a millisecond.
 IDLE_SECONDS: Final = 0.05
+# One from an ended thread must answer a ping after so long: a firewall, or a host that restarts, drops it silently.
+PING_AFTER_SECONDS: Final = 1.0
 LOOK_SECONDS: Final = 0.001
 LOOKS_MAX: Final = 8  # unread frames may lie before the end of the connection
 # How soon a client that pauses notices `interrupt`.
@@ -31,12 +33,13 @@ CANCELLATION: Final = BaseException
 class Connection:
     """One endpoint and its channel. `place`: where it stands in the client's list."""
 
-    __slots__ = ("place", "endpoint", "channel", "is_over", "_is_doubtful", "_used_at")
+    __slots__ = ("place", "endpoint", "channel", "is_over", "is_passed_on", "_is_doubtful", "_used_at")
 
     def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
         self.place = place
         self.endpoint = endpoint
         self.is_over = False  # the client has ended it, so its failures say nothing about the member
+        self.is_passed_on = False  # from another thread, and not checked since
         self._is_doubtful = False
         self._used_at = time.monotonic()
         self.channel = BlockingChannel(
@@ -54,6 +57,10 @@ class Connection:
 
     def is_ready(self, deadline: float | None = None) -> bool:
         """Return whether it is connected, as far as can be known."""
+        if self.is_passed_on:
+            self._notice_loss()  # first, so that old bytes do not count as the answer to the ping
+            self._is_doubtful |= time.monotonic() - self._used_at > PING_AFTER_SECONDS
+            self.is_passed_on, self._used_at = False, time.monotonic()
         if self._is_doubtful:
             self._is_doubtful = False
             left = inf if deadline is None else deadline - time.monotonic()
@@ -124,6 +131,14 @@ class Pool:
     def read(stream: BlockingStream, seconds: float | None) -> bytes | None:
         """Return the next message of a stream. Raise TimeoutError if none comes in time."""
         return stream.read(seconds)
+
+    def set_idle(self) -> int:
+        """Prepare the connections for another thread. Return how many are open."""
+        connected = [each for each in self._connections if each is not None and each.channel.is_connected]
+        for connection in connected:
+            connection.is_passed_on = True
+            connection.channel.close_when_collected()
+        return len(connected)
 
     def close(self) -> None:
         for connection in self._connections:

@@ -41,6 +41,7 @@ from etcdkit.client.sync.runtime import Connections, Outcome, Value, current_cal
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.semaphore import Semaphore
 from etcdkit.client.sync.stm import Stm, run_transaction, update_key
+from etcdkit.client.sync.store import borrow_rpc
 from etcdkit.client.sync.txn import Txn
 from etcdkit.client.sync.watch import Watch
 from etcdkit.client.values import Event, KeyValue, Order
@@ -381,7 +382,7 @@ class Client:
         ```
         """
         try:
-            return (self.rpc.lease.keep_alive_once(lease_id(lease), timeout=timeout)).TTL
+            return (borrow_rpc(self).lease.keep_alive_once(lease_id(lease), timeout=timeout)).TTL
         except EtcdError as error:
             raise explain(error) from None
 
@@ -521,7 +522,9 @@ class Client:
     @property
     def rpc(self) -> RpcClient:
         """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
-        return self._connections.current()
+        return self._connections.current(is_exposed=True)
+
+    _plain_rpc = rpc  # see `borrow_rpc`
 
     def call(
         self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: float | None = USE_DEFAULT

@@ -19,7 +19,7 @@ from etcdkit.client.space import to_ttl
 from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lifecycle import END_SECONDS
 from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, detach, shielded, sleep
-from etcdkit.client.sync.store import Store
+from etcdkit.client.sync.store import Store, borrow_rpc
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -118,7 +118,7 @@ class Lease:
         """Return False if another attempt may help. A lease that cannot be revoked ends by itself."""
         for client in (self._keeper.client, self._keeper.spare):
             try:
-                client.rpc.call(REVOKE, rpc.LeaseRevokeRequest(ID=number), max(deadline - monotonic(), 0.0))
+                borrow_rpc(client).call(REVOKE, rpc.LeaseRevokeRequest(ID=number), max(deadline - monotonic(), 0.0))
                 return True
             except EtcdError as error:
                 if error.reason != CLOSED_REASON:
@@ -137,7 +137,7 @@ class Lease:
     def _renew(self, stopping: Flag) -> None:
         """Renew the lease until it is lost, or no longer wanted."""
         number, lost = self.id, self.lost  # the next block has others
-        client = self._keeper.client.rpc
+        client = borrow_rpc(self._keeper.client)
         renewal = client.lease.renewal(number)
         pause = self.ttl / KEEP_ALIVES_PER_TTL
         try:
@@ -147,15 +147,15 @@ class Lease:
                     logger().warning("lease %x is lost: it was not renewed for %d s", number, self.ttl)
                 if lost.is_set():
                     return
-                if client is not self._keeper.client.rpc:  # it was closed
+                if client is not borrow_rpc(self._keeper.client):  # it was closed
                     renewal.close()
-                    client = self._keeper.client.rpc
+                    client = borrow_rpc(self._keeper.client)
                     renewal = client.lease.renewal(number)
                 try:
                     answer = renewal.renew(lost.expires_at - began_at)
                 except EtcdError as error:
                     logger().info("lease %x was not renewed: %s", number, error.reason or error)
-                    was_closed = client is not self._keeper.client.rpc
+                    was_closed = client is not borrow_rpc(self._keeper.client)
                     pause = 0.0 if was_closed else min(RETRY_SECONDS, self.ttl / KEEP_ALIVES_PER_TTL)
                     continue
                 if answer.TTL <= 0:

@@ -20,7 +20,7 @@ from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.runtime import sync_file
 from etcdkit.client.sync.scope import Scope
-from etcdkit.client.sync.store import Store
+from etcdkit.client.sync.store import Store, borrow_rpc
 from etcdkit.client.values import Alarm, Status
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -144,7 +144,7 @@ class Maintenance:
         ```
         """
         try:
-            self._client.rpc.maintenance.disarm()
+            borrow_rpc(self._client).maintenance.disarm()
         except EtcdError as error:
             raise explain(error) from None
 
@@ -179,7 +179,7 @@ class Maintenance:
         """
         part = Path(f"{path}.part")
         try:
-            download_snapshot(self._client.rpc, part, USE_DEFAULT)
+            download_snapshot(borrow_rpc(self._client), part, USE_DEFAULT)
             part.replace(path)
         except EtcdError as error:
             raise explain(error) from None

@@ -15,17 +15,12 @@ from contextvars import ContextVar
 from functools import partial
 from math import inf
 from time import monotonic
-from typing import Annotated, BinaryIO, Final, Protocol, TypeVar
-from weakref import WeakValueDictionary
+from typing import Annotated, BinaryIO, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.forks import in_this_process, park_if_inherited
 from etcdkit.base.timeouts import WAIT_SECONDS_MAX
-from etcdkit.client.options import Options
-from etcdkit.client.reentry import count_entries
-from etcdkit.client.rpc.client import Login, RpcClient
-from etcdkit.client.rpc.own_watch import OwnWatcher
-from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.client.sync.connections import Connections as Connections
 
 # `Background.stop` waits so long for the thread. If a member does not answer it, it ends later by itself.
 STOP_SECONDS: Final = 1.0
@@ -38,92 +33,6 @@ Value = TypeVar("Value")
 # What a user's function returns.
 Outcome = Annotated[Value, "never awaitable"]
 _CALLER: ContextVar[tuple[threading.Thread, object]] = ContextVar("caller")
-
-
-class _Lifecycle(Protocol):
-    closings: int
-
-
-class _Clients:
-    """The clients of one thread. Their connections are closed when the thread ends."""
-
-    def __init__(self, lifecycle: _Lifecycle) -> None:
-        self._lifecycle = lifecycle
-        self.pid = os.getpid()
-        self.closings = lifecycle.closings  # they serve the calls that begin at this count
-        # And by the number of interrupted calls: a signal handler must not use their connections.
-        self.by_endpoints: dict[tuple[tuple[str, ...], int], RpcClient] = {}
-        self.is_over = False  # another thread or a signal handler has closed them
-        self._thread = threading.get_ident()
-
-    def close(self) -> None:
-        """Close the connections, from any thread."""
-        if self._thread == threading.get_ident() and not count_entries():
-            if not sys.is_finalizing():  # a release may follow, and could not connect again; `__del__` closes them
-                self._close_all()
-            self.closings = self._lifecycle.closings  # they stay in use: the program may have saved `client.rpc`
-            return
-        self.is_over = True
-        for client in list(self.by_endpoints.values()):
-            client.interrupt()
-
-    def __del__(self) -> None:
-        if hasattr(self, "by_endpoints"):  # the constructor may have been interrupted
-            self._close_all()
-
-    def _close_all(self) -> None:
-        for client in list(self.by_endpoints.values()):
-            client.close()
-
-
-class _Watcher(OwnWatcher):
-    closings: int  # when it began
-
-
-class Connections:
-    """The connections of one client: each thread and each watch has its own, and a forked process makes new ones."""
-
-    def __init__(self, options: Options, lifecycle: _Lifecycle) -> None:
-        self._lifecycle = lifecycle
-        self._options = options
-        self.login: Login | None = None  # for all of them
-        # By class: gevent may patch `threading.local` at any time, and the earlier one is the same for all greenlets.
-        self._locals: dict[type, threading.local] = {}
-        # By their identities. Other than a set, it can be listed while threads add to it.
-        self._open: WeakValueDictionary[int, _Clients | _Watcher] = WeakValueDictionary()
-
-    def current(self, endpoints: tuple[str, ...] = ()) -> RpcClient:
-        """Return the client for this thread, connected with these endpoints or with all."""
-        local = self._locals.get(threading.local)
-        if local is None:
-            local = self._locals.setdefault(threading.local, threading.local())
-        clients: _Clients | None = getattr(local, "clients", None)
-        closings = self._lifecycle.closings
-        if clients is None or clients.is_over or clients.closings < closings or clients.pid != os.getpid():
-            clients = _Clients(self._lifecycle)
-            self._open[id(clients)] = clients
-            local.clients = clients
-        key = endpoints, count_entries()
-        client = clients.by_endpoints.get(key)
-        if client is None:
-            client = clients.by_endpoints.setdefault(key, self._options.connect(RpcClient, endpoints, self.login))
-        if clients.is_over:  # just now
-            client.interrupt()
-        return client
-
-    def watch(self, request: rpc.WatchCreateRequest) -> OwnWatcher:
-        """Return a watch that ends with these connections."""
-        watcher = _Watcher(self._options.connect(RpcClient, (), self.login), request)
-        watcher.closings = self._lifecycle.closings
-        self._open[id(watcher)] = watcher
-        return watcher
-
-    def close(self) -> None:
-        """Close the connections of all threads, and end all watches, except those that have begun since the `close`."""
-        for reference in self._open.valuerefs():
-            opened = reference()
-            if opened is not None and opened.closings < self._lifecycle.closings:
-                opened.close()
 
 
 class Flag(threading.Event):

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections import deque
-from typing import Protocol
+from typing import Any, Protocol
 
 from google.protobuf.message import Message
 
@@ -33,3 +33,13 @@ class Store(Protocol):
     def put(self, key: Text, value: Text, *, lease: int = ..., timeout: float | None = ...) -> int: ...
 
     def open_watch(self, request: WatchCreateRequest) -> Watcher: ...
+
+
+def borrow_rpc(client: Any) -> RpcClient:
+    """Return `client.rpc` for a use that ends before its thread, so that the next thread may have the connections."""
+    plain = getattr(type(client), "_plain_rpc", None)
+    if plain is None or plain is not type(client).rpc:  # a thin client, a mock, or a subclass with its own `rpc`
+        borrowed: RpcClient = client.rpc
+    else:
+        borrowed = client._connections.current()
+    return borrowed

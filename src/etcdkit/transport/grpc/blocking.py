@@ -255,6 +255,7 @@ class BlockingChannel:
         self._sock: socket.socket | None = None
         self._interrupted_sock: socket.socket | None = None
         self._session: Http2Session | None = None
+        self._finalizer: weakref.finalize[[], BlockingChannel] | None = None
         self._pid = 0  # of the process that has connected
 
     @property
@@ -321,14 +322,20 @@ class BlockingChannel:
         if sock is not None:
             sock.close()
 
+    def close_when_collected(self) -> None:
+        """Avoid a ResourceWarning if nobody closes the present connection."""
+        sock = self._sock
+        if sock is not None and not sys.is_finalizing():
+            if self._finalizer is not None:
+                self._finalizer.detach()
+            self._finalizer = weakref.finalize(self, sock.close)
+            self._finalizer.atexit = False
+
     def interrupt(self) -> None:
         """End the connection under the thread that uses it, which wakes up and closes it. Any thread may call this."""
-        earlier = self._interrupted_sock
         sock = self._interrupted_sock = self._sock
         if sock is not None and self._pid == getpid():
-            # An idle thread may never close it, which would cause a ResourceWarning.
-            if sock is not earlier and not sys.is_finalizing():
-                weakref.finalize(self, sock.close).atexit = False
+            self.close_when_collected()  # an idle thread may never close it
             try:
                 # A TLS socket's own method would also change what the other thread is using. The sockets of eventlet
                 # and gevent are no sockets of the system, but wrap one.
