@@ -32,6 +32,15 @@ PUBLIC: Final = runpy.run_path(str(REPOSITORY / "tools" / "public_api.py"))["rea
 WHAT_IS_PUBLIC: Final = "These names are [public](../develop/stability.md): later releases keep them.\n"
 # Their texts say more than a section for each: one table has them all.
 ERRORS: Final = "etcdkit.base.errors."
+# What only the client's own modules call, by class. These names stay, but would distract a reader.
+PLUMBING: Final = {
+    "RpcClient": "note_.* borrow_token connected connection_of deadline retry tell rpc health pool has_user .*_seconds",
+    "Keepalive": "note_.* check check_seconds",
+    "Client": "options space",
+    "Flag": "block_for expires_at",
+    "Condition": "build",
+    "Operation": "build read",
+}
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
@@ -111,11 +120,17 @@ def reference_text() -> str:
             lines += [
                 f"## {package}",
                 "",
-                *[f"::: {name}\n    options: {{heading_level: 3{inherited}}}\n" for name in shown],
+                *[f"::: {name}\n    options: {{heading_level: 3{inherited}{filters_of(name)}}}\n" for name in shown],
             ]
         if len(shown) < len(names):
             lines += ["### Errors of etcd", "", "All are subclasses of `EtcdError`.", "", *error_table(), ""]
     return "\n".join(lines)
+
+
+def filters_of(name: str) -> str:
+    """Return the option that hides the plumbing of a class."""
+    hidden = PLUMBING.get(name.rpartition(".")[2].removeprefix("Async"), "").split()
+    return f""", filters: ["!^_", "!^({"|".join(hidden)})$"]""" if hidden else ""
 
 
 def reading_order(name: str) -> tuple[bool, bool, bool]:

@@ -210,6 +210,11 @@ _PLACES = {name: module for module, names in _NAMES.items() for name in names.sp
 __all__ = [name for name, module in _PLACES.items() if not module.startswith("embed.")]
 
 
+def __dir__() -> list[str]:
+    """Without the embedded member, too: `help` reads each name."""
+    return sorted({*globals(), *__all__, "__version__"})
+
+
 def __getattr__(name: str) -> object:
     if name == "__version__":  # of this package, not the one of etcd that members report
         return import_module(f"{__name__}.base.version").RELEASE

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, Protocol, get_args
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.rpc import request as build
 from etcdkit.client.space import Space, Text, to_bytes, to_number
 from etcdkit.client.values import Order
@@ -34,6 +35,10 @@ class Condition:
             wanted = "text or bytes" if compared.target == "value" else "an integer"
             raise TypeError(f"{compared.target}() is compared with {wanted}, not {type(operand).__name__}")
         self._operand = to_bytes(operand) if isinstance(operand, str) else operand
+
+    def __repr__(self) -> str:
+        operand = self._operand if isinstance(self._operand, int) else "..."
+        return describe(self, key=self._field.key, test=f"{self._field.target} {self._sign} {operand}")
 
     def build(self, space: Space) -> rpc.Compare:
         return build.compare(self._field.target, space.key(self._field.key), self._sign, self._operand)
@@ -71,6 +76,9 @@ class Field:
     def __init__(self, target: str, key: Text) -> None:
         self.target = target
         self.key = key
+
+    def __repr__(self) -> str:
+        return describe(self, key=self.key, target=self.target)
 
     def __eq__(self, operand: int | Text) -> Condition:  # type: ignore[override]
         return Condition(self, "=", operand)
@@ -162,6 +170,9 @@ class Put:
         self._value = to_bytes(written)
         self._lease = lease
 
+    def __repr__(self) -> str:
+        return describe(self, key=self._key, lease=self._lease or None)
+
     def build(self, space: Space) -> rpc.PutRequest:
         return rpc.PutRequest(key=space.key(self._key), value=self._value, lease=self._lease)
 
@@ -175,6 +186,9 @@ class Get:
     def __init__(self, key: Text | None, prefix: Text | None) -> None:
         self._key = key
         self._prefix = prefix
+
+    def __repr__(self) -> str:
+        return describe(self, key=self._key, prefix=self._prefix)
 
     def build(self, space: Space) -> rpc.RangeRequest:
         first, end = space.key_or_prefix(self._key, self._prefix)
@@ -191,6 +205,9 @@ class Delete:
     def __init__(self, key: Text | None, prefix: Text | None) -> None:
         self._key = key
         self._prefix = prefix
+
+    def __repr__(self) -> str:
+        return describe(self, key=self._key, prefix=self._prefix)
 
     def build(self, space: Space) -> rpc.DeleteRangeRequest:
         first, end = space.key_or_prefix(self._key, self._prefix)

@@ -30,6 +30,7 @@ from etcdkit.base.invariant import EntriesLost, InvariantError, MemberRemoved, S
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
 from etcdkit.base.processor import find_processor_fault
+from etcdkit.base.reprs import describe
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.advertised import with_real_ports
 from etcdkit.embed.auto_join.tickets import TicketFile, Tickets, give_up_ticket
@@ -83,6 +84,9 @@ class Etcd:
         self._is_stopped = False
         self._previous_exception_handler: Any = None
         self._is_watching_callbacks = False
+
+    def __repr__(self) -> str:
+        return describe(self, name=self.config.name, endpoints=self.client_endpoints)
 
     @property
     def server(self) -> Server:

@@ -17,6 +17,10 @@ if TYPE_CHECKING:
 __all__ = ["EtcdCluster", "EtcdServer", "Link"]
 
 
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})
+
+
 def __getattr__(name: str) -> object:
     if name == "EtcdServer":
         from etcdkit.testing.server import EtcdServer

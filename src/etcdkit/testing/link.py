@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Final, Self
 
+from etcdkit.base.reprs import describe
 from etcdkit.testing.links import Links
 
 _SERVER: Final = "server"
@@ -19,6 +20,9 @@ class Link:
     def __init__(self, endpoint: str) -> None:
         self._links = Links(dict)
         self.endpoint = self._links.add(_SERVER, endpoint)
+
+    def __repr__(self) -> str:
+        return describe(self, endpoint=self.endpoint)
 
     def cut(self) -> None:
         """Deliver nothing any more, in both directions. Connections stay open."""

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base import reprs
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
 from etcdkit.base.system import find_port_owners
 from etcdkit.testing.ports import HOST, free_port
@@ -43,6 +44,9 @@ class EtcdMember:
         self._cluster_flags: Sequence[str] = ()
         self._process: Process | None = None
         self._is_paused = False
+
+    def __repr__(self) -> str:
+        return reprs.describe(self, name=self.name, endpoint=self.endpoint)
 
     @property
     def pid(self) -> int:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Self
 
+from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.testing.access import Access
 from etcdkit.testing.target import Target
 
@@ -24,6 +25,9 @@ class RunningEtcd(Access):
     def __init__(self, endpoints: Sequence[str], *, namespace: str = "") -> None:
         self._endpoints = endpoints
         self._namespace = namespace
+
+    def __repr__(self) -> str:
+        return describe(self, endpoints=without_passwords(self._endpoints), namespace=self._namespace or None)
 
     @property
     def target(self) -> Target:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final, Generic, Self, TypeVar
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
 from etcdkit.cli.programs import advice_before
 from etcdkit.testing.access import ROOT, Access, enable_authentication
 from etcdkit.testing.certificates import Certificates
@@ -50,6 +51,9 @@ class Served(Access, Generic[AnyMember]):
         self._folder: tempfile.TemporaryDirectory[str] | None = None
         self._program = Program()
         self.members: list[AnyMember] = []
+
+    def __repr__(self) -> str:
+        return describe(self, endpoints=[member.endpoint for member in self.members], tls=self._has_tls)
 
     def _launch(self, program: Program, folder: Path) -> None:
         """Make new `members`, and start their processes."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_ssl_context
@@ -26,7 +26,7 @@ class Target:
     endpoints: Sequence[str]
     ca: str = ""  # The file with the authority of the members' certificates; empty without TLS.
     user: str = ""
-    password: str = ""
+    password: str = field(default="", repr=False)
     namespace: str = ""  # The prefix that clients put before all keys. `rpc_client` does not.
 
     @property

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import cast
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.rpc import method
 from etcdkit.client.space import Text, to_bytes
@@ -18,6 +19,9 @@ class AsyncAuth:
 
     def __init__(self, client: AsyncStore) -> None:
         self._client = client
+
+    def __repr__(self) -> str:
+        return describe(self, client=self._client)
 
     async def enable(self) -> None:
         """From now on each request needs a user.

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, overload  # async only
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
+from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.aio.auth import AsyncAuth
 from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.jobs import LED_QUEUES_MAX, AsyncJobQueue
@@ -116,6 +117,14 @@ class AsyncClient:
         self.cluster = AsyncCluster(self)
         self.maintenance = AsyncMaintenance(self)
         self.auth = AsyncAuth(self)
+
+    def __repr__(self) -> str:
+        if not hasattr(self, "_lifecycle"):  # a fake has skipped the constructor
+            return describe(self)
+        endpoints = without_passwords(self.options.endpoints)
+        return describe(
+            self, endpoints=endpoints, user=self.options.user or None, namespace=self.space.namespace or None
+        )
 
     async def __aenter__(self) -> AsyncClient:
         if hasattr(self, "_lifecycle"):  # a fake in a program's tests may skip the constructor

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.rpc import method
 from etcdkit.client.values import Member
@@ -15,6 +16,9 @@ class AsyncCluster:
 
     def __init__(self, client: AsyncStore) -> None:
         self._client = client
+
+    def __repr__(self) -> str:
+        return describe(self, client=self._client)
 
     async def members(self) -> list[Member]:
         """Return all members.

@@ -17,6 +17,7 @@ from contextlib import closing
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS, AsyncLease
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, AsyncHome
@@ -60,6 +61,9 @@ class AsyncHold(ABC):
         self._guarding: AsyncBackground | None = None
         self._watcher: AsyncWatcher | None = None
         self._deletes_key = False  # the holder itself does: no cause for a warning
+
+    def __repr__(self) -> str:
+        return describe(self, key=self._key or None, revision=self._revision or None, lost=self.lost.is_set())
 
     @property
     def lost(self) -> AsyncFlag:

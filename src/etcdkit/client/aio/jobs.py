@@ -26,6 +26,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import TooManyOps
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.hold import AsyncHold
 from etcdkit.client.aio.pages import PAGE_KEYS, read_pages
 from etcdkit.client.aio.runtime import INTERRUPTS
@@ -286,6 +287,9 @@ class AsyncJobQueue:
         self._client = client
         self._prefix = to_bytes(name) + b"/"
         self._ttl = ttl
+
+    def __repr__(self) -> str:
+        return describe(self, name=self._prefix[:-1], ttl=self._ttl)
 
     async def put(self, value: Text, *, timeout: float | None = USE_DEFAULT) -> None:
         """Add a job at the end.

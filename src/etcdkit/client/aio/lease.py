@@ -8,6 +8,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lifecycle import END_SECONDS
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag, detach, shielded, sleep
@@ -55,6 +56,9 @@ class AsyncLease:
         self.id = NOT_BEGUN  # the cluster gives it one at the begin of its block
         self.ttl = to_ttl(ttl)  # seconds; the cluster may choose a longer time
         self.lost = AsyncFlag()
+
+    def __repr__(self) -> str:
+        return describe(self, id=self.id or None, ttl=self.ttl, lost=self.lost.is_set())
 
     async def __aenter__(self) -> AsyncLease:
         if not self._in_block.acquire(blocking=False):

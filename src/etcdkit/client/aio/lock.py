@@ -10,6 +10,7 @@ from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import aclosing
 from typing import Self
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.places import AsyncPlace, follow_first, read_places
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncFlag, current_caller
 from etcdkit.client.aio.scope import AsyncScope
@@ -55,6 +56,13 @@ class AsyncLock:
         self._is_locked = False
         self._block_caller: object = None  # the thread or task that is in the block
         self._is_inherited = False  # the parent of this process held it at the fork
+
+    def __repr__(self) -> str:
+        name = self._name.removeprefix(self._client.space.namespace)
+        is_locked = self.locked()
+        return describe(
+            self, name=name, ttl=self._ttl, locked=is_locked, lost=self.lost.is_set() if is_locked else None
+        )
 
     @property
     def lost(self) -> AsyncFlag:
@@ -199,6 +207,9 @@ class AsyncElection:
         self._client = client
         self._name = name
         self._prefix = client.space.key(name) + b"/"
+
+    def __repr__(self) -> str:
+        return describe(self, name=to_bytes(self._name))
 
     def campaign(self, value: Text, *, ttl: int = 10, timeout: float | None = None) -> AsyncLeadership:
         """Return the leadership: its block begins when this candidate leads, and ends it.

@@ -11,6 +11,7 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError, NotLeader
 from etcdkit.base.files import open_private
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.runtime import sync_file
 from etcdkit.client.aio.scope import AsyncScope
@@ -67,6 +68,9 @@ class AsyncMaintenance:
 
     def __init__(self, client: AsyncStore) -> None:
         self._client = client
+
+    def __repr__(self) -> str:
+        return describe(self, client=self._client)
 
     async def status(self, endpoint: str = "", *, timeout: float | None = USE_DEFAULT) -> Status:
         """Return what a member says of itself.

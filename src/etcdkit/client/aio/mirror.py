@@ -27,6 +27,7 @@ from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
 from etcdkit.base.forks import park_if_inherited
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.pages import read_prefix
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag, can_wait, resolve
 from etcdkit.client.aio.scope import AsyncScope
@@ -109,6 +110,12 @@ class AsyncMirror(Mapping[str, KeyValue]):
         self._catching_up: AsyncFlag | None = None  # until a resumed mirror is current; set when readers stop waiting
         self._warnings: dict[tuple[int, str], object] = {}  # those of this block, by process id and text
         self.revision = 0
+
+    def __repr__(self) -> str:
+        error = self._error or self._find_staleness()
+        return describe(
+            self, prefix=self._prefix, keys=len(self._found), revision=self.revision, error=error and str(error)
+        )
 
     async def __aenter__(self) -> AsyncMirror:
         if self._following is not None and self._following.home.is_gone:

@@ -8,6 +8,7 @@ from functools import partial
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS
@@ -67,6 +68,9 @@ class AsyncRegistration:
         self._in_block = threading.Lock()  # never waited for
         self._hold: AsyncRegistrationHold | None = None
         self._keeping: AsyncBackground | None = None
+
+    def __repr__(self) -> str:
+        return describe(self, key=self._key, ttl=self._ttl, is_registered=self.is_registered)
 
     @property
     def is_registered(self) -> bool:

@@ -18,6 +18,7 @@ from typing import BinaryIO, Final, Literal, TypeAlias, TypeVar
 from weakref import WeakKeyDictionary
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
 from etcdkit.client.options import Options
 from etcdkit.client.rpc.aio import AsyncLogin, AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
@@ -97,6 +98,9 @@ class AsyncFlag(asyncio.Event):
         self.expires_at = inf
         self._is_set = False
         self._waiting: list[asyncio.Future[None]] = []
+
+    def __repr__(self) -> str:
+        return describe(self, is_set=self.is_set())
 
     def is_set(self) -> bool:
         if not self._is_set and monotonic() >= self.expires_at:

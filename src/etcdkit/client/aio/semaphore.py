@@ -6,6 +6,7 @@ import os
 import sys
 import threading
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.places import AsyncPlace
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncFlag, current_caller
 from etcdkit.client.aio.store import AsyncStore
@@ -52,6 +53,10 @@ class AsyncSemaphore:
         self._guard = threading.RLock()  # never held while waiting; reentrant for signal handlers
         self._of_blocks: list[AsyncSlot] = []
         self._acquired: list[AsyncSlot] = []
+
+    def __repr__(self) -> str:
+        name = self._name.removeprefix(self._client.space.namespace)
+        return describe(self, name=name, limit=self._limit, ttl=self._ttl)
 
     @property
     def lost(self) -> AsyncFlag:

@@ -11,6 +11,7 @@ from random import random
 from typing import Final
 
 from etcdkit.base.errors import Compacted
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.runtime import AsyncOutcome, Value, resolve, sleep
 from etcdkit.client.aio.store import AsyncStore
@@ -71,6 +72,9 @@ class AsyncStm:
         self._written: dict[bytes, KeyValue | None] = {}  # None: deleted
         self._is_compacted = False  # a read has failed because `_revision` is removed
         self._is_over = False
+
+    def __repr__(self) -> str:
+        return describe(self, read=list(self._read), written=list(self._written))
 
     async def get(self, key: Text) -> KeyValue | None:
         """Return a key, or None if it does not exist. After an own `put` its revisions and version are 0.

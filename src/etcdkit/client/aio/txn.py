@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from typing import TypeVar
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.operations import Condition, Operation, TxnResult
 from etcdkit.client.rpc import method
@@ -36,6 +37,9 @@ class AsyncTxn:
         self._conditions: tuple[Condition, ...] = ()
         self._then: tuple[Operation, ...] = ()
         self._otherwise: tuple[Operation, ...] = ()
+
+    def __repr__(self) -> str:
+        return describe(self, when=list(self._conditions), then=list(self._then), otherwise=list(self._otherwise))
 
     def __bool__(self) -> bool:
         warnings.warn("a transaction is always true: call commit() to send it and get its result", stacklevel=2)

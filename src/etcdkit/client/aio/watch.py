@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Generator
 from contextlib import contextmanager
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
 from etcdkit.client.aio.runtime import EXPECTED_ERRORS, AsyncHome
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.turns import AsyncTurns
@@ -63,6 +64,10 @@ class AsyncWatch:
         self._end: EtcdError | None = None  # why the cluster has ended it
         # Invariant: all changes up to it were read, so a watch with `since=revision + 1` misses none.
         self.revision = watcher.revision
+
+    def __repr__(self) -> str:
+        key = self._watcher.state.key.removeprefix(self._space.namespace)
+        return describe(self, key=key, revision=self.revision, closed=self._is_closed or self._watcher.is_closed)
 
     async def __aenter__(self) -> AsyncWatch:
         self._check_home()

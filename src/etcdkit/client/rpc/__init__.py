@@ -29,6 +29,10 @@ if TYPE_CHECKING:
 __all__ = ["AsyncRpcClient", "Keepalive", "RpcClient"]
 
 
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})
+
+
 def __getattr__(name: str) -> object:
     if name == "RpcClient":
         from etcdkit.client.rpc.client import RpcClient

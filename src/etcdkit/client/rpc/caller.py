@@ -29,6 +29,7 @@ from weakref import WeakKeyDictionary
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError
+from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.base.version import VERSION
 from etcdkit.client.core.attempts import READ, WRITE, Attempts, reconnect_seconds
 from etcdkit.client.core.failure import MEMBER_FAULTS, Failure, classify, is_routine, with_reason
@@ -129,6 +130,10 @@ class Caller:
         self._was_connected = False
         self._streams: WeakKeyDictionary[BlockingStream, tuple[Connection, bytes]] = WeakKeyDictionary()
         self._add_services()
+
+    def __repr__(self) -> str:
+        endpoints = without_passwords(endpoint.text for endpoint in self.endpoints)
+        return describe(self, endpoints=endpoints, user=self._user or None)
 
     def _add_services(self) -> None:
         """For the subclass, so that it need not repeat the arguments above."""

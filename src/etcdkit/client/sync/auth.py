@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import cast
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.rpc import method
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.store import Store
@@ -19,6 +20,9 @@ class Auth:
 
     def __init__(self, client: Store) -> None:
         self._client = client
+
+    def __repr__(self) -> str:
+        return describe(self, client=self._client)
 
     def enable(self) -> None:
         """From now on each request needs a user.

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
+from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.core.failure import explain
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, Default, Options, make_options
@@ -114,6 +115,14 @@ class Client:
         self.cluster = Cluster(self)
         self.maintenance = Maintenance(self)
         self.auth = Auth(self)
+
+    def __repr__(self) -> str:
+        if not hasattr(self, "_lifecycle"):  # a fake has skipped the constructor
+            return describe(self)
+        endpoints = without_passwords(self.options.endpoints)
+        return describe(
+            self, endpoints=endpoints, user=self.options.user or None, namespace=self.space.namespace or None
+        )
 
     def __enter__(self) -> Client:
         if hasattr(self, "_lifecycle"):  # a fake in a program's tests may skip the constructor

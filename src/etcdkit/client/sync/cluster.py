@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.rpc import method
 from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Member
@@ -16,6 +17,9 @@ class Cluster:
 
     def __init__(self, client: Store) -> None:
         self._client = client
+
+    def __repr__(self) -> str:
+        return describe(self, client=self._client)
 
     def members(self) -> list[Member]:
         """Return all members.

@@ -18,6 +18,7 @@ from contextlib import closing
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.watch import Output
 from etcdkit.client.errors import Closed, LeaseLost
@@ -61,6 +62,9 @@ class Hold(ABC):
         self._guarding: Background | None = None
         self._watcher: Watcher | None = None
         self._deletes_key = False  # the holder itself does: no cause for a warning
+
+    def __repr__(self) -> str:
+        return describe(self, key=self._key or None, revision=self._revision or None, lost=self.lost.is_set())
 
     @property
     def lost(self) -> Flag:

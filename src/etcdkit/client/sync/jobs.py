@@ -27,6 +27,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import TooManyOps
+from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Operation, TxnResult, delete
@@ -286,6 +287,9 @@ class JobQueue:
         self._client = client
         self._prefix = to_bytes(name) + b"/"
         self._ttl = ttl
+
+    def __repr__(self) -> str:
+        return describe(self, name=self._prefix[:-1], ttl=self._ttl)
 
     def put(self, value: Text, *, timeout: float | None = USE_DEFAULT) -> None:
         """Add a job at the end.

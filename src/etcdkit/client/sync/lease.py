@@ -9,6 +9,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.failure import CLOSED_REASON, is_transient
 from etcdkit.client.log import logger
@@ -56,6 +57,9 @@ class Lease:
         self.id = NOT_BEGUN  # the cluster gives it one at the begin of its block
         self.ttl = to_ttl(ttl)  # seconds; the cluster may choose a longer time
         self.lost = Flag()
+
+    def __repr__(self) -> str:
+        return describe(self, id=self.id or None, ttl=self.ttl, lost=self.lost.is_set())
 
     def __enter__(self) -> Lease:
         if not self._in_block.acquire(blocking=False):

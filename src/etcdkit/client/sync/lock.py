@@ -11,6 +11,7 @@ from collections.abc import Generator, Iterator
 from contextlib import closing
 from typing import Self
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import deadline_after, seconds_until, wait_seconds
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Condition
@@ -56,6 +57,13 @@ class Lock:
         self._is_locked = False
         self._block_caller: object = None  # the thread or task that is in the block
         self._is_inherited = False  # the parent of this process held it at the fork
+
+    def __repr__(self) -> str:
+        name = self._name.removeprefix(self._client.space.namespace)
+        is_locked = self.locked()
+        return describe(
+            self, name=name, ttl=self._ttl, locked=is_locked, lost=self.lost.is_set() if is_locked else None
+        )
 
     @property
     def lost(self) -> Flag:
@@ -200,6 +208,9 @@ class Election:
         self._client = client
         self._name = name
         self._prefix = client.space.key(name) + b"/"
+
+    def __repr__(self) -> str:
+        return describe(self, name=to_bytes(self._name))
 
     def campaign(self, value: Text, *, ttl: int = 10, timeout: float | None = None) -> Leadership:
         """Return the leadership: its block begins when this candidate leads, and ends it.

@@ -12,6 +12,7 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError, NotLeader
 from etcdkit.base.files import open_private
+from etcdkit.base.reprs import describe
 from etcdkit.client.core.attempts import leader_endpoints
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
@@ -68,6 +69,9 @@ class Maintenance:
 
     def __init__(self, client: Store) -> None:
         self._client = client
+
+    def __repr__(self) -> str:
+        return describe(self, client=self._client)
 
     def status(self, endpoint: str = "", *, timeout: float | None = USE_DEFAULT) -> Status:
         """Return what a member says of itself.

@@ -27,6 +27,7 @@ from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
 from etcdkit.base.forks import park_if_inherited
+from etcdkit.base.reprs import describe
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
@@ -101,6 +102,12 @@ class Mirror(Mapping[str, KeyValue]):
         self._catching_up: Flag | None = None  # until a resumed mirror is current; set when readers stop waiting
         self._warnings: dict[tuple[int, str], object] = {}  # those of this block, by process id and text
         self.revision = 0
+
+    def __repr__(self) -> str:
+        error = self._error or self._find_staleness()
+        return describe(
+            self, prefix=self._prefix, keys=len(self._found), revision=self.revision, error=error and str(error)
+        )
 
     def __enter__(self) -> Mirror:
         if self._following is not None and self._following.home.is_gone:

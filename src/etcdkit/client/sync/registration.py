@@ -9,6 +9,7 @@ from functools import partial
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
+from etcdkit.base.reprs import describe
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
@@ -68,6 +69,9 @@ class Registration:
         self._in_block = threading.Lock()  # never waited for
         self._hold: RegistrationHold | None = None
         self._keeping: Background | None = None
+
+    def __repr__(self) -> str:
+        return describe(self, key=self._key, ttl=self._ttl, is_registered=self.is_registered)
 
     @property
     def is_registered(self) -> bool:

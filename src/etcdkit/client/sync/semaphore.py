@@ -7,6 +7,7 @@ import os
 import sys
 import threading
 
+from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import wait_seconds
 from etcdkit.client.operations import Condition
 from etcdkit.client.space import Text
@@ -53,6 +54,10 @@ class Semaphore:
         self._guard = threading.RLock()  # never held while waiting; reentrant for signal handlers
         self._of_blocks: list[Slot] = []
         self._acquired: list[Slot] = []
+
+    def __repr__(self) -> str:
+        name = self._name.removeprefix(self._client.space.namespace)
+        return describe(self, name=name, limit=self._limit, ttl=self._ttl)
 
     @property
     def lost(self) -> Flag:

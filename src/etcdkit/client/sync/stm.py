@@ -12,6 +12,7 @@ from random import random
 from typing import Final
 
 from etcdkit.base.errors import Compacted
+from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Conflict, LeaseLost
 from etcdkit.client.operations import Condition, IsHeld, delete, lease_id, mod, put
@@ -72,6 +73,9 @@ class Stm:
         self._written: dict[bytes, KeyValue | None] = {}  # None: deleted
         self._is_compacted = False  # a read has failed because `_revision` is removed
         self._is_over = False
+
+    def __repr__(self) -> str:
+        return describe(self, read=list(self._read), written=list(self._written))
 
     def get(self, key: Text) -> KeyValue | None:
         """Return a key, or None if it does not exist. After an own `put` its revisions and version are 0.

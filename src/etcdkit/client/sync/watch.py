@@ -12,6 +12,7 @@ from collections.abc import Generator, Iterator
 from contextlib import contextmanager
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
@@ -62,6 +63,10 @@ class Watch:
         self._end: EtcdError | None = None  # why the cluster has ended it
         # Invariant: all changes up to it were read, so a watch with `since=revision + 1` misses none.
         self.revision = watcher.revision
+
+    def __repr__(self) -> str:
+        key = self._watcher.state.key.removeprefix(self._space.namespace)
+        return describe(self, key=key, revision=self.revision, closed=self._is_closed or self._watcher.is_closed)
 
     def __enter__(self) -> Watch:
         self._check_home()

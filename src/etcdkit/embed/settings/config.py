@@ -13,6 +13,7 @@ etcd accepts too, mean the same.
 
 from __future__ import annotations
 
+import dataclasses
 import os
 import sys
 import warnings
@@ -98,7 +99,7 @@ class Config(ServerSettings):
     discovery_key: str = ""
     discovery_cacert: str = ""
     discovery_user: str = ""
-    discovery_password: str = ""
+    discovery_password: str = dataclasses.field(default="", repr=False)
     auto_compaction_retention: str = "0"
     auto_compaction_mode: str = "periodic"
     enable_v2: bool = _NOT_GIVEN  # Unlike in etcd, it is on by default.

@@ -17,6 +17,7 @@ from math import inf
 from time import monotonic
 from typing import Final
 
+from etcdkit.base.reprs import describe
 from etcdkit.transport.http2.client import Http2Endpoint, Http2Session
 
 # grpc-go's: shorter times between pings are raised to this one.
@@ -44,6 +45,9 @@ class Keepalive:
         self._without_calls = without_calls
         self._usual_seconds = self.seconds
         self._backoff_until = inf
+
+    def __repr__(self) -> str:
+        return describe(self, seconds=self.seconds, timeout_seconds=self.timeout_seconds)
 
     @property
     def check_seconds(self) -> float:
