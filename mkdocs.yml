@@ -69,6 +69,7 @@ nav:
       - concepts/how-it-is-tested.md
   - Develop:
       - develop/python.md
+      - develop/web.md
       - develop/client-failures.md
       - develop/from-python-etcd3.md
       - develop/testing.md

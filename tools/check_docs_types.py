@@ -17,6 +17,9 @@ REPOSITORY: Final = Path(__file__).resolve().parent.parent
 BLOCK: Final = re.compile(r"```python\n(.*?)```", re.DOTALL)
 # The code is written as a user writes it: not every function has annotations.
 SETTINGS: Final = "# mypy: allow-untyped-defs, allow-untyped-calls\n"
+# Each block of this page is a program, for a framework that only its test installs.
+WEB_PAGE: Final = REPOSITORY / "docs/develop/web.md"
+WEB_SETTINGS: Final = '# mypy: allow-untyped-decorators, disable-error-code="import-not-found,import-untyped"\n'
 # What the examples of one method take from those of another.
 KNOWN_NAMES: Final = "session: int, added: Member, config: {0}Mirror, lock: {0}Lock, downloads: {0}Semaphore"
 
@@ -41,9 +44,11 @@ def docstring_code(half: str) -> str:
 
 def main() -> int:
     pages = [REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").rglob("*.md"))]
+    pages.remove(WEB_PAGE)
     programs = {
         f"{page.stem.replace('-', '_')}_md": page_code(page) for page in pages if BLOCK.search(page.read_text())
     }
+    programs |= {f"web_md_{at}": code + WEB_SETTINGS for at, code in enumerate(BLOCK.findall(WEB_PAGE.read_text()))}
     programs |= {"docstrings": docstring_code(""), "async_docstrings": docstring_code("Async")}
     with tempfile.TemporaryDirectory() as folder:
         paths = [Path(folder, f"{name}.py") for name in programs]

@@ -1,0 +1,150 @@
+"""The examples of docs/develop/web.md in their real servers, with TLS, across a member's restart."""
+
+import ast
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from functools import partial
+from http.client import HTTPConnection
+
+import pytest
+
+from etcdkit.testing import factories
+from tests.clients.environments import python_environment
+from tests.e2e.page_blocks import read_blocks
+from tests.patience import PATIENCE_SECONDS, wait_until
+
+REQUIREMENTS = ("celery==5.7.0", "fastapi==0.170.9", "flask==3.1.3", "gunicorn==27.0.1")
+tls_server = factories.etcd_server(tls=True, scope="module")
+member = factories.etcd_env("tls_server")
+
+
+class Application:
+    """The page's files in a folder. Only their time limits are changed, for a busy machine."""
+
+    def __init__(self, folder):
+        self.folder = folder
+        self.log = folder / "log"
+        self.process = None
+        for block in read_blocks():
+            if block.page == "docs/develop/web.md":
+                code = block.text.replace("Client()", f"Client(timeout={PATIENCE_SECONDS})")
+                (folder / code.split()[1]).write_text(code.replace("ttl=10", "ttl=600"))
+
+    def start(self, command, *sockets):
+        with self.log.open("w") as log:
+            options = {"stdout": log, "stderr": log, "pass_fds": [each.fileno() for each in sockets]}
+            words = [sys.executable, "-m", *command.split()]
+            self.process = subprocess.Popen(words, cwd=self.folder, start_new_session=True, **options)
+
+    def wait(self, condition):
+        return wait_until(condition, self.log.read_text, needs=self.process)
+
+    def logged(self, pattern):
+        return re.findall(pattern, self.log.read_text())
+
+    def close(self):
+        if self.process is not None:
+            with suppress(ProcessLookupError):
+                os.killpg(self.process.pid, signal.SIGKILL)
+            self.process.wait()
+            self.process = None
+            print(self.log.read_text())
+
+
+@pytest.fixture
+def client(member):
+    with member.client(timeout=PATIENCE_SECONDS) as client:
+        client.put("config/currency", "EUR")
+        yield client
+
+
+@pytest.fixture
+def application(client, tmp_path, monkeypatch):
+    (libraries,) = python_environment("web", *REQUIREMENTS).glob("lib/*/site-packages")
+    monkeypatch.setenv("PYTHONPATH", str(libraries), prepend=os.pathsep)
+    for name in ("HOME", "XDG_RUNTIME_DIR"):  # for gunicorn's control socket
+        monkeypatch.setenv(name, str(tmp_path))
+    with closing(Application(tmp_path)) as application:
+        yield application
+
+
+@pytest.fixture
+def listener():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        yield listener
+
+
+def post(listener):
+    with closing(HTTPConnection(*listener.getsockname(), timeout=PATIENCE_SECONDS)) as connection:
+        connection.request("POST", "/orders")
+        return json.load(connection.getresponse())
+
+
+def check_restart(application, member, client, order):
+    """An order waits for the lock while the member restarts. Then the mirror follows a change."""
+    assert order() == {"number": "1", "currency": "EUR"}
+    with ThreadPoolExecutor() as threads:
+        with client.lock("ordering", ttl=600):
+            waiting = threads.submit(order)
+            application.wait(lambda: client.count("ordering/") == 2)
+            member.kill()
+            member.start()
+            assert client.get("orders").text == "1" and not waiting.done()
+        assert waiting.result()["number"] == "2"
+    client.put("config/currency", "CHF")
+    application.wait(lambda: order()["currency"] == "CHF")
+    application.wait(lambda: client.count("ordering/") == 0)
+    assert not application.logged("Traceback")
+
+
+def test_fastapi(application, member, client, listener):
+    application.start(f"uvicorn api:app --fd {listener.fileno()}", listener)
+    check_restart(application, member, client, partial(post, listener))
+
+
+@pytest.mark.parametrize("preload", ["", "--preload"])
+@pytest.mark.parametrize("worker", ["sync", "gthread --threads=4", "gevent"])
+def test_flask_under_gunicorn(application, member, client, listener, worker, preload):
+    def all_workers_see_a_change():
+        client.put("config/other", "")
+        workers = set(application.logged(r"Booting worker with pid: (\d+)"))
+        return len(workers) == 2 and workers <= set(application.logged(r"\[(\d+)\] \d+ settings have changed"))
+
+    def order_together():
+        with ThreadPoolExecutor(8) as threads:
+            orders = list(threads.map(post, [listener] * 8))
+        assert len({order["number"] for order in orders}) == 8
+        return {order["currency"] for order in orders}
+
+    application.start(
+        f"gunicorn shop:app -b fd://{listener.fileno()} -w 2 --timeout=600 -k {worker} {preload}", listener
+    )
+    application.wait(all_workers_see_a_change)  # before any request
+    check_restart(application, member, client, partial(post, listener))
+    application.wait(lambda: order_together() == {"CHF"})
+
+
+def test_celery(application, member, client, tmp_path, monkeypatch):
+    def order():
+        command = [sys.executable, "-m", "celery", "-A", "tasks", "call", "tasks.order"]
+        task = subprocess.check_output(command, cwd=tmp_path, text=True).strip()
+        for message in (tmp_path / "data_out").iterdir():  # only now: the worker would read a half-written file
+            message.rename(tmp_path / "data_in" / message.name)
+        (result,) = application.wait(lambda: application.logged(rf"{task}\] (?:succeeded in \S+|raised) (.*)\n"))
+        return ast.literal_eval(result)
+
+    monkeypatch.setenv("CELERY_BROKER_URL", "filesystem://")
+    for name in ("data_in", "data_out"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "celeryconfig.py").write_text(f"worker_proc_alive_timeout = {PATIENCE_SECONDS}")
+    monkeypatch.setenv("CELERY_CONFIG_MODULE", "celeryconfig")
+    application.start("celery -A tasks worker -c 2 -l INFO --without-mingle --without-gossip --without-heartbeat")
+    application.wait(lambda: application.logged(r" ready\."))
+    check_restart(application, member, client, order)
