@@ -87,6 +87,7 @@ if TYPE_CHECKING:
     from etcdkit.client.aio.cluster import AsyncCluster as AsyncCluster
     from etcdkit.client.aio.jobs import AsyncJob as AsyncJob
     from etcdkit.client.aio.jobs import AsyncJobQueue as AsyncJobQueue
+    from etcdkit.client.aio.keys import AsyncKeyHistory as AsyncKeyHistory
     from etcdkit.client.aio.lease import AsyncLease as AsyncLease
     from etcdkit.client.aio.lock import AsyncElection as AsyncElection
     from etcdkit.client.aio.lock import AsyncLeadership as AsyncLeadership
@@ -128,6 +129,7 @@ if TYPE_CHECKING:
     from etcdkit.client.sync.cluster import Cluster as Cluster
     from etcdkit.client.sync.jobs import Job as Job
     from etcdkit.client.sync.jobs import JobQueue as JobQueue
+    from etcdkit.client.sync.keys import KeyHistory as KeyHistory
     from etcdkit.client.sync.lease import Lease as Lease
     from etcdkit.client.sync.lock import Election as Election
     from etcdkit.client.sync.lock import Leadership as Leadership
@@ -143,6 +145,7 @@ if TYPE_CHECKING:
     from etcdkit.client.sync.watch import Watch as Watch
     from etcdkit.client.values import Alarm as Alarm
     from etcdkit.client.values import Event as Event
+    from etcdkit.client.values import FolderEntry as FolderEntry
     from etcdkit.client.values import KeyValue as KeyValue
     from etcdkit.client.values import Member as Member
     from etcdkit.client.values import Order as Order
@@ -173,6 +176,7 @@ _NAMES = {
     "client.aio.client": "AsyncClient",
     "client.aio.cluster": "AsyncCluster",
     "client.aio.jobs": "AsyncJob AsyncJobQueue",
+    "client.aio.keys": "AsyncKeyHistory",
     "client.aio.lease": "AsyncLease",
     "client.aio.lock": "AsyncElection AsyncLeadership AsyncLock",
     "client.aio.maintenance": "AsyncMaintenance",
@@ -191,6 +195,7 @@ _NAMES = {
     "client.sync.client": "Client",
     "client.sync.cluster": "Cluster",
     "client.sync.jobs": "Job JobQueue",
+    "client.sync.keys": "KeyHistory",
     "client.sync.lease": "Lease",
     "client.sync.lock": "Election Leadership Lock",
     "client.sync.maintenance": "Maintenance",
@@ -201,7 +206,7 @@ _NAMES = {
     "client.sync.stm": "Stm",
     "client.sync.txn": "Txn",
     "client.sync.watch": "Watch",
-    "client.values": "Alarm Event KeyValue Member Order Permission PermissionKind Status",
+    "client.values": "Alarm Event FolderEntry KeyValue Member Order Permission PermissionKind Status",
     "embed.etcd": "Etcd",
     "embed.settings.config": "Config",
 }

@@ -1,4 +1,4 @@
-"""The operator's tools as a library: backups, restores, defragmentation, diagnosis and usage (docs/develop/admin.md).
+"""The operator's tools as a library: backups, restores, exports, maintenance and diagnosis (docs/develop/admin.md).
 
 They work with members of etcdkit and of Go's etcd. They return values and raise AdminError; they do not print, exit or
 handle signals. Only the names below are public. Those that read archives need the extra `server`.
@@ -22,6 +22,10 @@ if TYPE_CHECKING:
     from etcdkit.admin.errors import FileError as FileError
     from etcdkit.admin.errors import InvalidDatabase as InvalidDatabase
     from etcdkit.admin.errors import InvalidSetting as InvalidSetting
+    from etcdkit.admin.keys.exporting import ExportReport as ExportReport
+    from etcdkit.admin.keys.exporting import export_keys as export_keys
+    from etcdkit.admin.keys.importing import ImportReport as ImportReport
+    from etcdkit.admin.keys.importing import import_keys as import_keys
     from etcdkit.admin.point_in_time import PointInTime as PointInTime
     from etcdkit.admin.restoration import RestoreReport as RestoreReport
     from etcdkit.admin.restoration import RestoreSettings as RestoreSettings
@@ -36,7 +40,9 @@ _MODULES = {
     "BackupSettings": "backup.saver",
     "ClusterRefused": "errors",
     "DownloadError": "errors",
+    "ExportReport": "keys.exporting",
     "FileError": "errors",
+    "ImportReport": "keys.importing",
     "InvalidDatabase": "errors",
     "InvalidSetting": "errors",
     "PointInTime": "point_in_time",
@@ -44,6 +50,8 @@ _MODULES = {
     "RestoreSettings": "restoration",
     "defragment": "rolling_defrag",
     "diagnose": "doctor.diagnosis",
+    "export_keys": "keys.exporting",
+    "import_keys": "keys.importing",
     "list_histories": "archive.lineage",
     "restore": "restoration",
     "save_archives": "backup.save",

@@ -19,7 +19,7 @@ class InvalidSetting(AdminError, ValueError):
 
 
 class FileError(AdminError):
-    """A file of a backup folder cannot be read or written."""
+    """A file of a backup folder, or an export, cannot be read or written."""
 
 
 class DownloadError(AdminError):

@@ -5,4 +5,5 @@ aio                                           the asynchronous half, by hand
 sync                                          the synchronous half, generated from it
 rpc                                           the thin client below: single requests with protobuf messages
 core                                          the rules for failures, tokens, retries and watches, without I/O
+keys                                          folders, histories and exports, shared with etcdctl and the dashboard
 """

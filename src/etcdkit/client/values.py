@@ -31,6 +31,18 @@ class KeyValue(NamedTuple):
         return self.value.decode()
 
 
+class FolderEntry(NamedTuple):
+    """A whole key, or a folder: a prefix that ends with the separator, and stands for all keys below it."""
+
+    key: bytes
+    is_folder: bool
+
+    @property
+    def name(self) -> str:
+        """The key or the prefix as text."""
+        return self.key.decode()
+
+
 class Event(NamedTuple):
     """A change. After a deletion `kv` has only the key, and the revision of the deletion as `mod_revision`."""
 

@@ -1,30 +1,19 @@
-"""Folders of keys: what is right below a prefix, and keys that contain a text. Nothing else is read.
-
-    keys     /a/b/1  /a/b/2  ...  /a/c  /a/d/1
-    list     /a/    ->   b/ (a folder)   c (a key)   d/ (a folder)
-
-etcd has no folders. A folder is found by its first key, and the next read begins behind its last one; so a listing
-costs one small read per folder, however many keys that contains.
-"""
+"""Folders of keys: what is right below a prefix, and keys that contain a text. Nothing else is read."""
 
 from __future__ import annotations
 
 import time
-from bisect import bisect_left
 from typing import Any, Final
 
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.api.dashboard.names import NameReader
+from etcdkit.client.keys.folders import FolderReader, ListedName
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end
 from etcdkit.pb import kv_pb2
-from etcdkit.pb import rpc_pb2 as rpc
 
 ENTRIES_MAX: Final = 1000
 ENTRIES_DEFAULT: Final = 200
-# The smallest and the largest read of a listing. It grows where keys lie side by side, and shrinks between folders.
-READ_KEYS_MIN: Final = 2
-READ_KEYS_MAX: Final = 256
 # A search reads so many keys at a time.
 SEARCH_KEYS: Final = 500
 # Both answer after so long with what they have, and where to go on.
@@ -38,43 +27,17 @@ async def list_folder(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """
     prefix, delimiter = fields.data("prefix"), fields.data("delimiter") or b"/"
     limit = fields.number("limit", ENTRIES_DEFAULT, most=ENTRIES_MAX)
-    start = fields.data("start") or prefix
-    entries: list[dict[str, Any]] = []
+    reader = FolderReader(prefix, delimiter, start=fields.data("start"))
+    found: list[ListedName] = []
     names = NameReader(calls, fields.text("name"))
-    size = READ_KEYS_MIN
     until = time.monotonic() + ANSWER_SECONDS
-    while len(entries) < limit and (not entries or time.monotonic() < until):
-        answer = await names.read(start, prefix_end(prefix), size)
-        known = len(entries)
-        start = _take(answer, prefix, delimiter, limit, entries)
-        is_at_end = start == ZERO_BYTE or not answer.kvs or start > answer.kvs[-1].key and not answer.more
-        if is_at_end:
-            return {"entries": entries, "next": ""}
-        size = max(READ_KEYS_MIN, min(READ_KEYS_MAX, 2 * (len(entries) - known)))
-    return {"entries": entries, "next": encode(start)}
-
-
-def _take(
-    answer: rpc.RangeResponse, prefix: bytes, delimiter: bytes, limit: int, entries: list[dict[str, Any]]
-) -> bytes:
-    """Add what a read has found to `entries`; return the key at which the next read begins."""
-    keys = [pair.key for pair in answer.kvs]
-    at = 0
-    start = prefix
-    while at < len(keys) and len(entries) < limit:
-        key = keys[at]
-        # A delimiter at the very beginning belongs to the name: `/` alone would be a folder without a name.
-        cut = key.find(delimiter, len(prefix) + 1)
-        if cut < 0:
-            entries.append(_describe_key(answer.kvs[at]))
-            start = key + ZERO_BYTE
-            at += 1
-        else:
-            folder = key[: cut + len(delimiter)]
-            entries.append({"folder": encode(folder)})
-            start = prefix_end(folder)
-            at = bisect_left(keys, start, at)
-    return start
+    while not reader.is_done and len(found) < limit and (not found or time.monotonic() < until):
+        request = reader.request()
+        found += reader.take(await names.read(request.key, request.range_end, request.limit))
+    entries = [{"folder": encode(each.name)} if each.is_folder else _describe_key(each.first) for each in found[:limit]]
+    if len(found) > limit:
+        return {"entries": entries, "next": encode(found[limit - 1].following)}
+    return {"entries": entries, "next": "" if reader.is_done else encode(reader.start)}
 
 
 def _describe_key(pair: kv_pb2.KeyValue) -> dict[str, Any]:

@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from contextlib import aclosing
 from typing import Any, Final
 
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
-from etcdkit.base.errors import Compacted, EtcdError
+from etcdkit.client.aio.keys import read_parts
+from etcdkit.client.keys.history import VersionReader
+from etcdkit.client.keys.imports import (
+    IMPORT_KEYS_MAX,
+    count_written,
+    import_request,
+    permission_request,
+    trial_request,
+)
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, delete_request, put_request, range_request, txn_request
 from etcdkit.pb import kv_pb2
@@ -15,8 +23,6 @@ from etcdkit.pb import rpc_pb2 as rpc
 
 HISTORY_VERSIONS_MAX: Final = 20
 HISTORY_BYTES_MAX: Final = 4 * 1024 * 1024
-# etcd's default for the operations of a transaction is 128.
-IMPORT_KEYS_MAX: Final = 100
 
 
 async def read_key(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
@@ -37,34 +43,17 @@ def describe(pair: kv_pb2.KeyValue) -> dict[str, Any]:
 
 
 async def read_history(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
-    """Return the versions of a key, the newest first, as far as they are neither compacted nor too many.
-
-    A version is read at the revision before the next one. History begins anew when a key was deleted.
-    """
-    key = fields.data("key")
-    revision = fields.number("revision")  # 0: the newest
+    """Return the versions of a key, the newest first, as far as they are neither compacted nor too many."""
+    reader = VersionReader(fields.data("key"), fields.number("revision"))
     versions: list[dict[str, Any]] = []
     size = 0
-    end = "limit"
-    while len(versions) < HISTORY_VERSIONS_MAX and size < HISTORY_BYTES_MAX:
-        try:
-            answer = await calls.call(method.KV_RANGE, range_request(key, revision=revision))
-        except EtcdError as error:
-            if error.text != Compacted.text:
-                raise
-            end = "compacted"
-            break
-        if not answer.kvs:
-            end = "created"
-            break
-        pair = answer.kvs[0]
-        versions.append(describe(pair))
-        size += len(pair.value)
-        revision = pair.mod_revision - 1
-        if pair.version == 1 or revision == 0:
-            end = "created"
-            break
-    return {"versions": versions, "end": end, "next": revision if end == "limit" else 0}
+    async with aclosing(read_parts(calls.call, reader)) as parts:
+        async for (pair,) in parts:
+            versions.append(describe(pair))
+            size += len(pair.value)
+            if not reader.is_done and (len(versions) >= HISTORY_VERSIONS_MAX or size >= HISTORY_BYTES_MAX):
+                return {"versions": versions, "end": "limit", "next": reader.next_revision}
+    return {"versions": versions, "end": "compacted" if reader.end == "compacted" else "created", "next": 0}
 
 
 async def save_key(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
@@ -105,33 +94,18 @@ async def delete_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
 
 async def import_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Write up to IMPORT_KEYS_MAX keys in one transaction; without `overwrite`, only those that do not exist."""
-    writes = _plan_import(fields)
-    answer = await calls.call(method.KV_TXN, txn_request(success=writes))
-    if fields.flag("overwrite"):
-        return {"written": len(writes)}
-    return {"written": sum(rpc.TxnResponse.FromString(each.response_txn).succeeded for each in answer.responses)}
+    request = import_request(_read_puts(fields), overwrite=fields.flag("overwrite"))
+    return {"written": count_written(await calls.call(method.KV_TXN, request))}
 
 
 async def check_import(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
-    """Raise what `import_keys` would raise, and write nothing.
-
-    etcd checks the size and the permissions of both branches of a transaction. One without conditions never fails.
-    """
-    await calls.call(method.KV_TXN, txn_request(failure=_plan_import(fields)))
+    """Raise what `import_keys` would raise, and write nothing."""
+    puts = _read_puts(fields)
+    await calls.call(method.KV_TXN, trial_request(puts, overwrite=fields.flag("overwrite")))
     if not fields.flag("overwrite"):
-        # Go's etcd 3.5.1 checks no permissions inside nested transactions, and the import must not get past the roles.
-        puts = [put_request(pair.data("key"), b"") for pair in fields.items("pairs", most=IMPORT_KEYS_MAX)]
-        await calls.call(method.KV_TXN, txn_request(failure=puts))
+        await calls.call(method.KV_TXN, permission_request([put.key for put in puts]))
     return {}
 
 
-def _plan_import(fields: Fields) -> Sequence[rpc.PutRequest | rpc.TxnRequest]:
-    pairs = fields.items("pairs", most=IMPORT_KEYS_MAX)
-    if fields.flag("overwrite"):
-        return [_put(pair) for pair in pairs]
-    # Each key has a condition of its own, so each is a transaction inside the one that the cluster executes at once.
-    return [txn_request([compare("version", pair.data("key"), "=", 0)], [_put(pair)]) for pair in pairs]
-
-
-def _put(pair: Fields) -> rpc.PutRequest:
-    return put_request(pair.data("key"), pair.data("value"))
+def _read_puts(fields: Fields) -> list[rpc.PutRequest]:
+    return [put_request(pair.data("key"), pair.data("value")) for pair in fields.items("pairs", most=IMPORT_KEYS_MAX)]

@@ -9,18 +9,18 @@ from typing import Any, Final
 
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
-from etcdkit.api.dashboard.keys import describe
 from etcdkit.api.dashboard.members import find_member
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.aio.keys import read_parts
 from etcdkit.client.core.failure import find_class, status_text
 from etcdkit.client.core.watch_cancel import cancel_text
+from etcdkit.client.keys.export_file import export_line
+from etcdkit.client.keys.prefix import ValueReader
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request, watch_request
+from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
-EXPORT_NAMES: Final = 10_000
-EXPORT_KEYS: Final = 200
 # The page shows the beginning of a changed value; the whole one is read when it is opened.
 SHOWN_BYTES_MAX: Final = 4 * 1024
 
@@ -55,26 +55,10 @@ def _describe_event(event: kv_pb2.Event) -> dict[str, Any]:
 
 
 async def export_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
-    """Yield all keys below `prefix` as they are at one moment, one line of JSON each. `import_keys` takes them back.
-
-    A read at an older revision looks at all keys up to its end. So the names are read first, at the newest revision,
-    and divide the range into small ones. Keys that come or go meanwhile lie in one of these, too.
-    """
-    prefix = fields.data("prefix")
-    start, end, revision = prefix or ZERO_BYTE, prefix_end(prefix), 0
-    while True:
-        request = range_request(start, range_end=end, limit=EXPORT_NAMES, keys_only=True)
-        names = await calls.call(method.KV_RANGE, request)
-        revision = revision or names.header.revision
-        borders = [pair.key for pair in names.kvs[EXPORT_KEYS::EXPORT_KEYS]]
-        if names.more:
-            borders.append(names.kvs[-1].key + ZERO_BYTE)
-        for border in borders if names.more else [*borders, end]:
-            part = await calls.call(method.KV_RANGE, range_request(start, range_end=border, revision=revision))
-            yield b"".join(json_line(describe(pair)) for pair in part.kvs)
-            start = border
-        if not names.more:
-            return
+    """Yield all keys below `prefix` as they are at one moment, one line of JSON each."""
+    async with aclosing(read_parts(calls.call, ValueReader(fields.data("prefix")))) as pages:
+        async for page in pages:
+            yield b"".join(map(export_line, page))
 
 
 async def download_snapshot(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:

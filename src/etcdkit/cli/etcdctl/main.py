@@ -108,7 +108,8 @@ def run(words: list[str]) -> int:
         print_error(f"Error: {error}\n")
         _print_usage(found.path)
         print_error("\n")
-        raise Exit(ERROR, str(error)) from None
+        hint = _api_2_hint(found.command.name) if found.command.is_addition else ""  # for `ls --recursive`
+        raise Exit(ERROR, f"{error}{hint}") from None
     command = found.command
     if flags.boolean("help") or not command.module:
         _print_usage(found.path)
@@ -121,7 +122,7 @@ def run(words: list[str]) -> int:
 
 
 def _api_2_hint(word: str) -> str:
-    """Return a hint for commands that only API 2 has; empty for other words."""
+    """Return a hint for the commands of API 2; empty for other words."""
     from etcdkit.cli.etcdctl2.table import COMMANDS
 
     if word not in [command.name for command in COMMANDS]:

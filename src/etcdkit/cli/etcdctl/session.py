@@ -147,6 +147,14 @@ class Session(CommandSession):
             client.borrow_token(cluster)
         return client
 
+    def quiet_client(self, response_bytes_max: int) -> RpcClient:
+        """Return a client that logs no failures, for a command that expects some. --max-recv-bytes wins if given."""
+        from etcdkit.client.rpc.client import RpcClient
+
+        return self._make_client(
+            RpcClient, self.endpoints, *self._credentials(), is_quiet=True, response_bytes_max=response_bytes_max
+        )
+
     def make_async_client(self, endpoints: list[str] | None = None, *, is_quiet: bool = False) -> AsyncRpcClient:
         """Return a client for many calls at once; it authenticates at its first call. A quiet one logs no failures."""
         from etcdkit.client.rpc.aio import AsyncRpcClient
@@ -207,10 +215,12 @@ class Session(CommandSession):
         has_time_limit: bool = True,
         side: str = "",
         is_quiet: bool = False,
+        response_bytes_max: int = 0,
     ) -> AnyClient:
         from etcdkit.transport.grpc.keepalive import make_keepalive
 
         first = endpoints[0] if endpoints else ""
+        response_bytes_max = max(self.flags.integer("max-recv-bytes"), 0) or response_bytes_max
         try:
             return kind(
                 endpoints,
@@ -223,7 +233,7 @@ class Session(CommandSession):
                 user=user,
                 password=password,
                 request_bytes_max=self.flags.integer("max-request-bytes") or REQUEST_BYTES_DEFAULT,
-                response_bytes_max=min(max(self.flags.integer("max-recv-bytes"), 0), RESPONSE_BYTES_MAX),
+                response_bytes_max=min(response_bytes_max, RESPONSE_BYTES_MAX),
                 token=self._token(side),
                 report=None if is_quiet else _Reporter(self, named or first, iso_time=iso_time),
             )

@@ -13,6 +13,7 @@ from etcdkit.cli.common.tree import Command
 from etcdkit.cli.common.usage_flags import USAGE_FLAGS
 from etcdkit.cli.etcdctl.table_auth import AUTH, ROLE, USER
 from etcdkit.cli.etcdctl.table_clusters import CHECK, DOCTOR, MAKE_MIRROR
+from etcdkit.cli.etcdctl.table_keys import KEY_COMMANDS
 from etcdkit.cli.etcdctl.table_maintenance import CLUSTER_FLAG, DEFRAG, SNAPSHOT
 
 HELP_FLAG_SHORTHAND: Final = "h"
@@ -69,6 +70,8 @@ PUT_FLAGS: Final = (
     CommandFlag("lease", STRING, "0", "lease (hexadecimal) to attach the key to"),
     CommandFlag("prev-kv", BOOL, "false", "print what was there before"),
 )
+# Not for the puts of `txn`: a transaction cannot grant a lease.
+TTL_FLAG: Final = CommandFlag("ttl", INT, "0", "seconds after which the key is deleted, by a lease of its own")
 
 DEL_FLAGS: Final = (
     CommandFlag("from-key", BOOL, "false", "all keys from the given one on"),
@@ -238,7 +241,7 @@ ROOT: Final = Command(
             "[options] <key> <value> (<value> can also be given from stdin)",
             "Writes a key",
             details=PUT_DETAILS,
-            flags=PUT_FLAGS,
+            flags=(*PUT_FLAGS, TTL_FLAG),
             module="put",
         ),
         Command("del", "[options] <key> [range_end]", "Deletes a key or a range", flags=DEL_FLAGS, module="delete"),
@@ -305,6 +308,7 @@ ROOT: Final = Command(
         completion_command("etcdctl"),
         DOWNGRADE,
         Command("options", "", "Lists the flags that every command takes", module="options"),
+        *KEY_COMMANDS,
         DOCTOR,
         Command(
             "dashboard",

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, overload  # async only
 
 from google.protobuf.message import Message
@@ -21,7 +22,9 @@ from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.aio.auth import AsyncAuth
 from etcdkit.client.aio.cluster import AsyncCluster
+from etcdkit.client.aio.expiring import AsyncOwnLease
 from etcdkit.client.aio.jobs import LED_QUEUES_MAX, AsyncJobQueue
+from etcdkit.client.aio.keys import AsyncKeyHistory, read_parts
 from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.lifecycle import AsyncLifecycle
 from etcdkit.client.aio.lock import AsyncElection, AsyncLock
@@ -38,13 +41,14 @@ from etcdkit.client.aio.store import borrow_rpc
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.core.failure import explain
+from etcdkit.client.keys.folders import FolderReader
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, Default, Options, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes, to_number, to_ttl
-from etcdkit.client.values import Event, KeyValue, Order
+from etcdkit.client.values import Event, FolderEntry, KeyValue, Order
 from etcdkit.client.writes import GRANT, REVOKE, is_write
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -226,6 +230,35 @@ class AsyncClient:
         """
         return await read_prefix(AsyncScope(self), prefix, timeout=timeout)
 
+    async def children(
+        self, prefix: Text = "", *, separator: Text = "/", timeout: float | None = USE_DEFAULT
+    ) -> AsyncIterator[FolderEntry]:
+        """Yield the keys and folders right below `prefix`, in their order, as they were at one revision.
+
+        ```python
+        async for child in client.children("users/"):
+            print(child.name, child.is_folder)
+        ```
+
+        The keys inside a folder are not read. Raise Compacted if the revision is removed meanwhile.
+        """
+        reader = FolderReader(self.space.key(prefix), to_bytes(separator))
+        async for part in read_parts(partial(self.call, timeout=timeout), reader):
+            for entry in part:
+                yield FolderEntry(entry.name.removeprefix(self.space.namespace), entry.is_folder)
+
+    def history(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> AsyncKeyHistory:
+        """Return the versions of a key, the newest first, back to its creation or to a compaction.
+
+        ```python
+        history = client.history("price")
+        async for version in history:
+            print(version.mod_revision, version.text)
+        print(history.end)
+        ```
+        """
+        return AsyncKeyHistory(partial(self.call, timeout=timeout), self.space, self.space.key(key))
+
     async def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
 
@@ -239,22 +272,40 @@ class AsyncClient:
         return answer.count
 
     async def put(
-        self, key: Text, value: Text, *, lease: AsyncLease | int = 0, timeout: float | None = USE_DEFAULT
+        self,
+        key: Text,
+        value: Text,
+        *,
+        lease: AsyncLease | int = 0,
+        ttl: int | None = None,
+        timeout: float | None = USE_DEFAULT,
     ) -> int:
         """Write a key; return the revision of the write.
 
         ```python
         revision = await client.put("price", "12")
         ```
+
+        `ttl`: the key gets a lease of its own, and is deleted after so many seconds. That takes a second request.
         """
         request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
-        answer = await self.call(method.KV_PUT, request, timeout=timeout)
+        if ttl is None:
+            answer = await self.call(method.KV_PUT, request, timeout=timeout)
+        else:
+            async with AsyncOwnLease(partial(self.call, timeout=timeout), request, ttl):
+                answer = await self.call(method.KV_PUT, request, timeout=timeout)
         return answer.header.revision
 
     async def put_new(
-        self, key: Text, value: Text, *, lease: AsyncLease | int = 0, timeout: float | None = USE_DEFAULT
+        self,
+        key: Text,
+        value: Text,
+        *,
+        lease: AsyncLease | int = 0,
+        ttl: int | None = None,
+        timeout: float | None = USE_DEFAULT,
     ) -> int | None:
-        """Write a key that must not exist yet; return the revision, or None if it exists.
+        """Write a key that must not exist yet; return the revision, or None if it exists. `ttl` is as in `put`.
 
         ```python
         if await client.put_new("users/anna", "Anna") is None:
@@ -262,7 +313,13 @@ class AsyncClient:
         ```
         """
         request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
-        return await self._put_if("create", 0, request, timeout)
+        if ttl is None:
+            return await self._put_if("create", 0, request, timeout)
+        async with AsyncOwnLease(partial(self.call, timeout=timeout), request, ttl) as own_lease:
+            revision = await self._put_if("create", 0, request, timeout)
+        if revision is None:
+            await own_lease.revoke()
+        return revision
 
     async def replace(self, found: KeyValue, value: Text, *, timeout: float | None = USE_DEFAULT) -> int | None:
         """Write a key unless it has changed since it was read; return the revision, or None if it has changed.

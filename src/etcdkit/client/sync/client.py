@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from google.protobuf.message import Message
@@ -21,6 +22,7 @@ from google.protobuf.message import Message
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.core.failure import explain
+from etcdkit.client.keys.folders import FolderReader
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, Default, Options, make_options
 from etcdkit.client.rpc import method
@@ -29,7 +31,9 @@ from etcdkit.client.rpc.request import compare, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes, to_number, to_ttl
 from etcdkit.client.sync.auth import Auth
 from etcdkit.client.sync.cluster import Cluster
+from etcdkit.client.sync.expiring import OwnLease
 from etcdkit.client.sync.jobs import LED_QUEUES_MAX, JobQueue
+from etcdkit.client.sync.keys import KeyHistory, read_parts
 from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.lifecycle import Lifecycle
 from etcdkit.client.sync.lock import Election, Lock
@@ -45,7 +49,7 @@ from etcdkit.client.sync.stm import Stm, run_transaction, update_key
 from etcdkit.client.sync.store import borrow_rpc
 from etcdkit.client.sync.txn import Txn
 from etcdkit.client.sync.watch import Watch
-from etcdkit.client.values import Event, KeyValue, Order
+from etcdkit.client.values import Event, FolderEntry, KeyValue, Order
 from etcdkit.client.writes import GRANT, REVOKE, is_write
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -224,6 +228,35 @@ class Client:
         """
         return read_prefix(Scope(self), prefix, timeout=timeout)
 
+    def children(
+        self, prefix: Text = "", *, separator: Text = "/", timeout: float | None = USE_DEFAULT
+    ) -> Iterator[FolderEntry]:
+        """Yield the keys and folders right below `prefix`, in their order, as they were at one revision.
+
+        ```python
+        for child in client.children("users/"):
+            print(child.name, child.is_folder)
+        ```
+
+        The keys inside a folder are not read. Raise Compacted if the revision is removed meanwhile.
+        """
+        reader = FolderReader(self.space.key(prefix), to_bytes(separator))
+        for part in read_parts(partial(self.call, timeout=timeout), reader):
+            for entry in part:
+                yield FolderEntry(entry.name.removeprefix(self.space.namespace), entry.is_folder)
+
+    def history(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> KeyHistory:
+        """Return the versions of a key, the newest first, back to its creation or to a compaction.
+
+        ```python
+        history = client.history("price")
+        for version in history:
+            print(version.mod_revision, version.text)
+        print(history.end)
+        ```
+        """
+        return KeyHistory(partial(self.call, timeout=timeout), self.space, self.space.key(key))
+
     def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
 
@@ -236,21 +269,41 @@ class Client:
         answer = self.call(method.KV_RANGE, request, timeout=timeout)
         return answer.count
 
-    def put(self, key: Text, value: Text, *, lease: Lease | int = 0, timeout: float | None = USE_DEFAULT) -> int:
+    def put(
+        self,
+        key: Text,
+        value: Text,
+        *,
+        lease: Lease | int = 0,
+        ttl: int | None = None,
+        timeout: float | None = USE_DEFAULT,
+    ) -> int:
         """Write a key; return the revision of the write.
 
         ```python
         revision = client.put("price", "12")
         ```
+
+        `ttl`: the key gets a lease of its own, and is deleted after so many seconds. That takes a second request.
         """
         request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
-        answer = self.call(method.KV_PUT, request, timeout=timeout)
+        if ttl is None:
+            answer = self.call(method.KV_PUT, request, timeout=timeout)
+        else:
+            with OwnLease(partial(self.call, timeout=timeout), request, ttl):
+                answer = self.call(method.KV_PUT, request, timeout=timeout)
         return answer.header.revision
 
     def put_new(
-        self, key: Text, value: Text, *, lease: Lease | int = 0, timeout: float | None = USE_DEFAULT
+        self,
+        key: Text,
+        value: Text,
+        *,
+        lease: Lease | int = 0,
+        ttl: int | None = None,
+        timeout: float | None = USE_DEFAULT,
     ) -> int | None:
-        """Write a key that must not exist yet; return the revision, or None if it exists.
+        """Write a key that must not exist yet; return the revision, or None if it exists. `ttl` is as in `put`.
 
         ```python
         if client.put_new("users/anna", "Anna") is None:
@@ -258,7 +311,13 @@ class Client:
         ```
         """
         request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
-        return self._put_if("create", 0, request, timeout)
+        if ttl is None:
+            return self._put_if("create", 0, request, timeout)
+        with OwnLease(partial(self.call, timeout=timeout), request, ttl) as own_lease:
+            revision = self._put_if("create", 0, request, timeout)
+        if revision is None:
+            own_lease.revoke()
+        return revision
 
     def replace(self, found: KeyValue, value: Text, *, timeout: float | None = USE_DEFAULT) -> int | None:
         """Write a key unless it has changed since it was read; return the revision, or None if it has changed.

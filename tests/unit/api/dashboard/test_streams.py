@@ -10,6 +10,7 @@ import pytest
 from etcdkit.api.dashboard import streams
 from etcdkit.api.dashboard.member_calls import MemberCalls
 from etcdkit.api.dashboard.members import list_members
+from etcdkit.client.keys import prefix
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.unit.api.dashboard.one_member import fields, with_member
@@ -36,8 +37,8 @@ def test_changes_below_a_prefix(tmp_path: Path) -> None:
 @pytest.mark.parametrize("names", [3, 4, 100])
 def test_an_export_is_of_one_moment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, names: int) -> None:
     """Whatever is written and deleted meanwhile."""
-    monkeypatch.setattr(streams, "EXPORT_NAMES", names)
-    monkeypatch.setattr(streams, "EXPORT_KEYS", 2)
+    monkeypatch.setattr(prefix, "RANGE_KEYS_MAX", names)
+    monkeypatch.setattr(prefix, "PAGE_KEYS_MAX", 2)
     keys = [b"/a/%d" % number for number in range(1, 8)]
 
     async def scenario(calls: MemberCalls) -> None:

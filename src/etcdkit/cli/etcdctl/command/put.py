@@ -19,9 +19,27 @@ _NO_VALUE_TEXT: Final = "put command needs 1 argument and input from stdin or 2 
 
 
 def run(session: Session) -> None:
+    ttl = _parse_ttl(session.flags)
     request = parse_put(session.flags, sys.stdin.buffer.read)
-    response = session.client().call(KV_PUT, request)
+    with session.client() as client:
+        if ttl is None:
+            response = client.call(KV_PUT, request)
+        else:
+            from etcdkit.client.sync.expiring import OwnLease
+
+            with OwnLease(client.call, request, ttl):
+                response = client.call(KV_PUT, request)
     session.printer().put(response)
+
+
+def _parse_ttl(flags: ParsedFlags) -> int | None:
+    if not flags.is_given("ttl"):
+        return None
+    if flags.is_given("lease") or flags.boolean("ignore-lease"):
+        raise Exit(BAD_ARGS, "--ttl grants a new lease, so it cannot be set together with --lease or --ignore-lease")
+    if flags.integer("ttl") < 1:
+        raise Exit(BAD_ARGS, "--ttl must be at least 1 second")
+    return flags.integer("ttl")
 
 
 def parse_put(flags: ParsedFlags, read_value: Callable[[], bytes]) -> rpc.PutRequest:

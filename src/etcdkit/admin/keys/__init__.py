@@ -1,0 +1,1 @@
+"""Exports the keys below a prefix to a file, and imports such a file."""

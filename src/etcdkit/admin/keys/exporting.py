@@ -1,0 +1,91 @@
+"""`etcdctl export` as a function. An import refuses the output of an export that has failed or was killed midway."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from typing import TYPE_CHECKING, BinaryIO, Final, NamedTuple
+
+from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, file_errors
+from etcdkit.admin.keys.bulk import BulkClient, PathOrFile, ShowProgress, name_of, show_nothing
+from etcdkit.base import system
+from etcdkit.base.errors import EtcdError
+from etcdkit.base.files import sync_name
+from etcdkit.client.keys.export_file import error_line, export_line
+from etcdkit.client.keys.prefix import ValueReader
+from etcdkit.client.space import Text, to_bytes, to_number
+from etcdkit.client.sync.keys import read_parts
+
+if TYPE_CHECKING:
+    from etcdkit.client.sync.client import Client
+
+_LINE_END: Final = b"}\n"
+
+
+class ExportReport(NamedTuple):
+    """How many keys were exported, and as of which revision."""
+
+    keys: int
+    revision: int
+
+
+def export_keys(client: Client, file: PathOrFile, prefix: Text = "", *, revision: int = 0) -> ExportReport:
+    """Write the keys below `prefix` as they were at one revision, by default the newest. Raise AdminError.
+
+    `file` is open in binary mode, or is a path, which only a complete export replaces. The keys are written without
+    the client's namespace.
+    """
+    if to_number(revision, "revision") < 0:
+        raise InvalidSetting("revision must not be negative")
+    with file_errors(name_of(file), "write", FileError), _open(file) as out, closing(BulkClient.like(client)) as bulk:
+        return write_export(bulk, out, to_bytes(prefix), revision, show_nothing)
+
+
+def write_export(client: BulkClient, out: BinaryIO, prefix: bytes, revision: int, show: ShowProgress) -> ExportReport:
+    reader = ValueReader(client.namespace + prefix, revision=revision)
+    # The format has no end mark. So the last line stays unfinished for as long as more may follow.
+    held_back = b""
+    try:
+        for page in read_parts(client.call, reader):
+            lines = [export_line(pair, client.namespace) for pair in page]
+            lines[-1] = lines[-1].removesuffix(_LINE_END)
+            out.write(b"".join([held_back, *lines]))
+            held_back = _LINE_END
+            show("exporting", reader.done, reader.total)
+        out.write(held_back)
+    except EtcdError as error:
+        out.write(held_back + error_line(error.text))
+        raise AdminError(error.text) from error
+    finally:
+        out.flush()
+    return ExportReport(reader.done, reader.revision)
+
+
+@contextmanager
+def _open(file: PathOrFile) -> Iterator[BinaryIO]:
+    if not isinstance(file, str | os.PathLike):
+        yield file
+    elif os.path.exists(file) and not os.path.isfile(file):  # a pipe or a device
+        with open(file, "wb") as out:
+            yield out
+    else:
+        with _replace(os.path.realpath(file)) as replacement:
+            yield replacement
+
+
+@contextmanager
+def _replace(path: str) -> Iterator[BinaryIO]:
+    folder, name = os.path.split(path)
+    descriptor, temporary = tempfile.mkstemp(".part", f"{name}.", folder)
+    try:
+        with open(descriptor, "wb") as out:
+            yield out
+            out.flush()
+            system.fsync(descriptor)
+        os.replace(temporary, path)
+        sync_name(path)
+    finally:
+        with suppress(FileNotFoundError):
+            os.unlink(temporary)

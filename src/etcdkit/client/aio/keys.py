@@ -1,0 +1,54 @@
+"""Sends the requests of the readers in `client.keys`."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, AsyncIterator
+from typing import Protocol
+
+from google.protobuf.message import Message
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.keys.history import HistoryEnd, VersionReader
+from etcdkit.client.keys.reader import Item, KeyReader
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.space import Space
+from etcdkit.client.values import KeyValue
+
+
+class AsyncSendRequest(Protocol):
+    """The `call` of a client, or of the dashboard."""
+
+    async def __call__(self, target: Method[Answer], request: Message, /) -> Answer: ...
+
+
+async def read_parts(send: AsyncSendRequest, reader: KeyReader[Item]) -> AsyncGenerator[list[Item], None]:
+    """Yield what each response adds to the result; no part is empty. Raise EtcdError."""
+    while not reader.is_done:
+        try:
+            answer = await send(method.KV_RANGE, reader.request())
+        except EtcdError as error:
+            reader.recover(error)
+            continue
+        if part := reader.take(answer):
+            yield part
+
+
+class AsyncKeyHistory:
+    """The versions of a key, the newest first. Each loop over it reads them anew, with one request for each."""
+
+    def __init__(self, send: AsyncSendRequest, space: Space, key: bytes) -> None:
+        self._send = send
+        self._space = space
+        self._key = key
+        self._reader = VersionReader(key)
+
+    @property
+    def end(self) -> HistoryEnd | None:
+        """Why there is no older version: "created", "compacted", or the key is "missing". None before the end."""
+        return self._reader.end
+
+    async def __aiter__(self) -> AsyncIterator[KeyValue]:
+        self._reader = VersionReader(self._key)
+        async for (pair,) in read_parts(self._send, self._reader):
+            yield self._space.kv(pair)

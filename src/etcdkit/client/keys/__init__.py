@@ -1,0 +1,1 @@
+"""Folders, histories, exports and imports, for the clients, etcdctl and the dashboard. Callers send the requests."""

@@ -1,0 +1,112 @@
+"""The format of an export: one JSON object on each line, with the key and the value in base64.
+
+    {"key":"L2E=","value":"MQ==","version":1,"created":2,"modified":2,"lease":""}
+
+An export that has failed ends with {"error":"..."}. In the browser, the dashboard's export-file.js reads the same.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+from binascii import a2b_base64, b2a_base64
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, BinaryIO, Final, NamedTuple
+
+from etcdkit.base.text_encoding import detect_encoding
+from etcdkit.pb import kv_pb2
+
+if TYPE_CHECKING:
+    from _typeshed import WriteableBuffer
+
+# Enough for a value of 48 MiB; upstream advises against requests above 10 MiB.
+LINE_CHARACTERS_MAX: Final = 64 * 1024 * 1024
+# With the byte order marks of files that were joined, and the end-of-file mark that Windows' `copy` adds.
+_PADDING: Final = " \t\n\f\v\xa0\ufeff\x1a"
+_MARK_BYTES_MAX: Final = 4
+
+
+class ExportedKey(NamedTuple):
+    line: int
+    key: bytes
+    value: bytes
+    had_lease: bool
+
+
+class InvalidLine(ValueError):
+    def __init__(self, line: int, reason: str) -> None:
+        super().__init__(f"line {line}: {reason}")
+
+
+def export_line(pair: kv_pb2.KeyValue, namespace: bytes = b"") -> bytes:
+    """No field needs escapes, and `json` would take most of an export's time to find that out."""
+    return b'{"key":"%b","value":"%b","version":%d,"created":%d,"modified":%d,"lease":"%b"}\n' % (
+        b2a_base64(pair.key.removeprefix(namespace), newline=False),
+        b2a_base64(pair.value, newline=False),
+        pair.version,
+        pair.create_revision,
+        pair.mod_revision,
+        b"%x" % pair.lease if pair.lease else b"",
+    )
+
+
+def error_line(text: str) -> bytes:
+    return json.dumps({"error": text}, separators=(",", ":")).encode() + b"\n"
+
+
+def read_export(file: BinaryIO, namespace: bytes = b"") -> Iterator[ExportedKey]:
+    """Yield the keys of a file or a pipe, also after an editor or a shell has saved it. Raise InvalidLine."""
+    source = _PeekedFile(file)
+    with io.TextIOWrapper(io.BufferedReader(source), detect_encoding(source.head), errors="replace") as lines:
+        line = 0
+        while text := lines.readline(LINE_CHARACTERS_MAX + 1):
+            line += 1
+            if len(text) > LINE_CHARACTERS_MAX:
+                raise InvalidLine(line, f"it has more than {LINE_CHARACTERS_MAX} characters")
+            if text := text.strip(_PADDING):
+                yield _parse_line(text, line, namespace)
+
+
+def _parse_line(text: str, line: int, namespace: bytes) -> ExportedKey:
+    try:
+        fields = json.loads(text)
+    except (ValueError, RecursionError):
+        fields = None
+    if not isinstance(fields, dict):
+        raise InvalidLine(line, 'expected one whole JSON object, such as {"key":"L2E=","value":"MQ=="}')
+    if "error" in fields and "key" not in fields:
+        raise InvalidLine(line, "the export broke off here, so keys are missing")
+    key = namespace + _decode_field(fields, "key", line)
+    if not key:
+        raise InvalidLine(line, "the key is empty")
+    had_lease = fields.get("lease") not in (None, "", "0", 0)
+    return ExportedKey(line, key, _decode_field(fields, "value", line), had_lease)
+
+
+def _decode_field(fields: dict[str, str], name: str, line: int) -> bytes:
+    if name not in fields:
+        raise InvalidLine(line, f'the field "{name}" is missing')
+    try:
+        return a2b_base64(fields[name], strict_mode=True)
+    except (TypeError, ValueError):
+        raise InvalidLine(line, f'the field "{name}" is not base64') from None
+
+
+class _PeekedFile(io.RawIOBase):
+    """Shows the first bytes of a pipe before they are read. Closing it leaves the caller's file open."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self._file = file
+        self.head = b""
+        while len(self.head) < _MARK_BYTES_MAX and (byte := file.read(1)):
+            self.head += byte
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: WriteableBuffer, /) -> int:
+        room = memoryview(buffer)
+        data = self.head[: len(room)] or self._file.read(len(room))
+        self.head = self.head[len(data) :]
+        room[: len(data)] = data
+        return len(data)
