@@ -1,0 +1,181 @@
+"""etcdctl's ls, history, export, import and put --ttl."""
+
+import json
+import os
+import subprocess
+import sys
+from contextlib import redirect_stderr
+
+import pytest
+
+from etcdkit import Client
+from etcdkit.cli.common.exits import Exit
+from etcdkit.cli.etcdctl import bulk
+from etcdkit.cli.etcdctl.main import run
+from tests.compat.keys.content import content, file_of, fill, leases, numbered
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
+
+
+def test_ls(client, ctl):
+    assert ctl("ls").out == "" and "ETCDCTL_API=2 etcdctl ls" in ctl("ls").err
+    assert json.loads(ctl("ls", "-w=json").out)["entries"] == []
+    fill(client, dict.fromkeys([b"/a/b/1", b"/a/b/2", b"/a/c.d", b"/a/\x1b[2J\n\xff"], b""))
+    revision = client.put("z", "")
+    assert ctl("ls", "/a/") == ("/a/\\x1b[2J\\x0a\\xff\n/a/b/\n/a/c.d\n", "")
+    assert ctl("ls", "/a/", "--separator=.").out.split()[1:] == ["/a/b/1", "/a/b/2", "/a/c."]
+    assert ctl("ls", "z", "--hex").out == "\\x7a\n"
+    entries = [{"key": "L2Ev", "is_folder": True}, {"key": "eg==", "is_folder": False}]
+    assert json.loads(ctl("ls", "-w=json").out) == {"entries": entries, "revision": revision}
+
+
+def test_history(client, ctl):
+    assert ctl("history", "k").out.startswith("The key does not exist.")
+    first, second = client.put("k", "1"), client.put("k", "2\x1b")
+    lines = [f"revision {second}, version 2: 2\\x1b\n", f"revision {first}, version 1: 1\n"]
+    assert ctl("history", "k").out == "".join(lines) + "The history ends at the key's creation.\n"
+    client.rpc.kv.compact(second)
+    assert ctl("history", "k") == (lines[0] + "The history ends at a compaction: older versions are gone.\n", "")
+    version = {"key": "aw==", "value": "Mhs=", "version": 2, "created": first, "modified": second, "lease": ""}
+    assert json.loads(ctl("history", "k", "-w=json").out) == dict(versions=[version], revision=second, end="compacted")
+
+
+def test_put_with_a_ttl(client, ctl):
+    assert ctl("put", "k", "v" * 1000, "--ttl=900").out == "OK\n"
+    assert 0 < client.lease_time_left(client.get("k").lease) <= 900
+    before = leases(client)
+    for words, text in [(["none", "--ignore-value"], "key not found"), (["k", "v" * 3_000_000], "larger than max")]:
+        with pytest.raises(Exit, match=text):
+            ctl("put", "--ttl=900", *words)
+    assert leases(client) == before
+    with pytest.raises(Exit, match="larger than max"):  # only the response
+        ctl("put", "k", "applied", "--ttl=900", "--prev-kv", "--max-recv-bytes=500")
+    assert client.get("k").text == "applied"
+
+
+def test_what_an_import_writes_and_counts(client, ctl, tmp_path):
+    fill(client, dict.fromkeys(["new", "changed", "equal", "expiring"], "old"))
+    client.put("lock", "", ttl=900)
+    file = tmp_path / "export"
+    file.write_text(ctl("export").out * 2, encoding="utf-16", newline="\r\n")
+    client.delete("new"), client.delete("lock"), client.put("expiring", "old", ttl=900)
+    fill(client, {"changed": "later", "other": "later"})
+    before = client.read_all()
+
+    counts = json.loads(ctl("import", file, "--dry-run", "--overwrite", "-w=json").out)
+    assert counts == {"new": 1, "changed": 2, "equal": 1, "leased": 1, "written": 0}
+    assert client.read_all() == before
+    assert ctl("import", file).out.splitlines() == [
+        "1 new, 2 changed, 1 equal; 1 written",
+        "Skipped 2 changed; --overwrite writes them.",
+        "Skipped 1 that had a lease; --include-leased writes them without one.",
+    ]
+    assert client.get("changed").text == "later" and client.get("lock") is None
+    assert ctl("import", file, "--overwrite", "--include-leased").out == "1 new, 2 changed, 2 equal; 3 written\n"
+    assert list(content(client).values()) == [b"old", b"old", b"old", b"", b"old", b"later"]
+    assert client.get("equal").version == 1 and not any(each.lease for each in client.scan())
+
+
+def test_a_pipe_brings_back_a_deleted_prefix(client, member):
+    def pipe(revision):
+        program = f"'{ours_binary('etcdctl')}' --endpoints={member.endpoint} --command-timeout={PATIENCE_SECONDS}s"
+        line = f"{program} export /a/ --rev={revision} | {program} import"
+        return subprocess.run(line, shell=True, capture_output=True, text=True)
+
+    fill(client, numbered(300))
+    deletion = client.remove(prefix="/a/")
+    failed = pipe(deletion + 1)
+    assert failed.returncode == 1 and "future revision" in failed.stderr and "the export broke off" in failed.stderr
+    assert pipe(deletion - 1).stdout == "300 new, 0 changed, 0 equal; 300 written\n"
+    assert content(client) == numbered(300)
+
+
+def test_a_bad_last_line_stops_the_import_before_its_first_write(client, ctl, tmp_path):
+    for line, text in [
+        (b"{", "expected one whole JSON object"),
+        (file_of({b"/a/0001": b"other"}), "another value on line 2"),
+        (file_of({b"large": bytes(1_600_000)}), "key large: etcdserver: request is too large"),
+    ]:
+        (tmp_path / "export").write_bytes(file_of(numbered(150)) + line)
+        with pytest.raises(Exit, match=f"line 151.*{text}.*Nothing was written"):
+            ctl("import", tmp_path / "export")
+    assert content(client) == {}
+
+
+def test_a_role_for_one_prefix_on_a_member_with_low_limits(start, ctl, tmp_path, monkeypatch):
+    pairs, file = numbered(120) | numbered(10, bytes(3000)), tmp_path / "export"
+    with start("--max-txn-ops=5", "--max-request-bytes=4000") as member:
+        with Client(member.endpoint, timeout=PATIENCE_SECONDS) as root:
+            for name in ("root", "app"):
+                root.auth.add_user(name, "secret"), root.auth.add_role(name), root.auth.grant_role(name, name)
+            root.auth.grant("app", "READWRITE", prefix="/a/")
+            root.auth.grant("app", "READ", "readable")
+            root.auth.grant("app", "WRITE", "writable")
+            root.auth.enable()
+
+        def app(*words):
+            return ctl("--user=app:secret", f"--dial-timeout={PATIENCE_SECONDS}s", *words, at=member)
+
+        for key in ("readable", "writable"):
+            file.write_bytes(file_of(pairs | {key.encode(): b""}))
+            with pytest.raises(Exit, match=f"line 121, key {key}: .*permission denied. Nothing was written"):
+                app("import", file)
+        file.write_bytes(file_of(pairs))
+        assert app("import", file) == ("120 new, 0 changed, 0 equal; 120 written\n", "")
+        assert app("ls", "/a/").out.encode().split() == list(pairs)
+        app("put", "/a/0000", "v", "--ttl=900")
+        assert len(app("history", "/a/0000").out.splitlines()) == 3
+        file.write_text("secret\n")
+        with file.open() as typed:
+            monkeypatch.setattr(sys, "stdin", typed)
+            exported = ctl("--user=app", "export", "/a/", at=member)
+        assert len(exported.out.splitlines()) == 120 and exported.err == "Password: \n"
+
+
+def test_only_a_terminal_gets_a_progress_bar(client, ctl, tmp_path, monkeypatch):
+    monkeypatch.setattr(bulk, "REFRESH_SECONDS", 0)
+    monkeypatch.setattr(bulk, "terminal_columns", lambda: 60)
+    (tmp_path / "export").write_bytes(file_of({b"k": b"v"}))
+    for step, *words in [("importing", "import", tmp_path / "export"), ("exporting", "export"), ("reading", "ls")]:
+        assert ctl(*words).err == ""
+        screen, terminal = os.openpty()
+        with open(screen, newline="\n") as shown, open(terminal, "w") as stderr, redirect_stderr(stderr):
+            ctl(*words)
+            print(file=stderr, flush=True)
+            *_, bar, erased, _, _ = shown.readline().split("\r")
+        assert bar.startswith(f"{step} 1 / 1 Booo") and erased == " " * len(bar)
+
+
+@pytest.mark.parametrize(
+    ("line", "text"),
+    [
+        ("put k v --ttl=5 --lease=1", "cannot be set together"),
+        ("put k v --ttl=5 --ignore-lease", "cannot be set together"),
+        ("put k v --ttl=0", "at least 1 second"),
+        ("ls --separator=", "must not be empty"),
+        ("ls --recursive", "ETCDCTL_API=2 etcdctl ls"),
+        ("ls -w=table", "table not supported"),
+        ("history", "needs one argument"),
+        ("export /a/ file", "writes to standard output"),
+        ("export --rev=-1", "must not be negative"),
+        ("import nowhere", "read nowhere: no such file"),
+        ("import --user=app", "set ETCDCTL_PASSWORD"),
+    ],
+)
+def test_refusals(line, text, tmp_path):
+    with pytest.raises(Exit, match=text):
+        run([f"--endpoints=unix://{tmp_path}/nothing", *line.split()])
+
+
+@pytest.mark.parametrize(
+    ("line", "text"),
+    [
+        ("__complete hi", "history\t"),
+        ("__complete import --o", "--overwrite\t"),
+        ("__complete put --t", "--ttl\t"),
+        ("h export", "--rev"),
+    ],
+)
+def test_help_and_completion(line, text, capsys):
+    run(line.split())
+    assert text in capsys.readouterr().out

@@ -1,0 +1,60 @@
+import io
+
+import pytest
+
+from etcdkit.client.keys import export_file
+from etcdkit.client.keys.export_file import InvalidLine, export_line, read_export
+from etcdkit.pb.kv_pb2 import KeyValue
+from tests.reference import REPOSITORY
+
+SAVED = (REPOSITORY / "tests/e2e/dashboard/dashboard_export.jsonl").read_text()
+KEYS = [
+    (b"/i/crlf", b"a=1\r\n", False),
+    (b"/i/empty", b"", False),
+    (b"/i/leased", b"x", True),
+    (b"/i/\xff\0", b"\0\xfe\xff", False),
+]
+
+
+class SlowPipe(io.BytesIO):
+    def read(self, size):
+        return super().read(1)
+
+
+def test_a_line_is_written_as_the_dashboard_has_always_done():
+    pair = KeyValue(
+        key=b"/i/leased", value=b"x", version=1, create_revision=5, mod_revision=5, lease=0x6078A2B11414CD07
+    )
+    assert export_line(pair).decode() == SAVED.splitlines(keepends=True)[2]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le"])
+@pytest.mark.parametrize("mark", ["", "\ufeff"])
+def test_files_as_editors_and_shells_save_them(encoding, mark):
+    for line_end in ("\n", "\r\n", "\r", " \r\n\r\n\ufeff"):
+        for file_end in ("", line_end, "\r\n\x1a"):
+            file = SlowPipe((mark + line_end.join(SAVED.splitlines()) + file_end).encode(encoding))
+            assert [each[1:] for each in read_export(file)] == KEYS
+            assert not file.closed
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        (b'{"key":"YQ==","value":""', "expected one whole JSON object"),
+        (b"[" * 2000, "expected one whole JSON object"),
+        (b"\xff\x00", "expected one whole JSON object"),
+        (b'{"error":"no leader"}', "the export broke off"),
+        (b'{"key":"YQ=="}', 'the field "value" is missing'),
+        (b'{"key":"","value":""}', "the key is empty"),
+        (b'{"key":"/a","value":""}', 'the field "key" is not base64'),
+        (b'{"key":"YQ==","value":"a b c d"}', 'the field "value" is not base64'),
+        (b'{"key":"YQ==","value":null}', 'the field "value" is not base64'),
+        (b"x" * 4000, "it has more than 3000 characters"),
+    ],
+    ids=lambda value: value[:30],
+)
+def test_an_error_names_its_line(line, reason, monkeypatch):
+    monkeypatch.setattr(export_file, "LINE_CHARACTERS_MAX", 3000)
+    with pytest.raises(InvalidLine, match=f"line 6: {reason}"):
+        list(read_export(io.BytesIO(SAVED.encode() + b"\n" + line)))
