@@ -92,6 +92,7 @@ nav:
       - Units, alerts, container: repository/contrib/README.md
   - Operate:
       - operate/cluster.md
+      - operate/keys.md
       - operate/maintenance.md
       - operate/memory.md
       - operate/failover.md

@@ -23,6 +23,10 @@ from tests.reference import REPOSITORY, RunningEtcd, clean_environment, start_re
 COMMANDS: Final = """
 put a 1
 get a --write-out=json
+put b 1 --ttl=100
+ls
+export
+import
 txn
 del a
 lease grant 100
