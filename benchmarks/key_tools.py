@@ -38,7 +38,7 @@ class CommandCost(NamedTuple):
     seconds: float
     cpu_seconds: float
     member_cpu_seconds: float
-    peak_mib: float
+    peak_mib: float  # at least that of this process, which Linux passes on to a child
 
 
 def make_pairs(count: int) -> Iterator[tuple[bytes, bytes]]:

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from etcdkit import Client, Compacted, OutcomeUnknown, RequestTooLarge, admin
 from etcdkit.admin.keys import bulk
+from etcdkit.client.core.failure import timeout_error
 from etcdkit.client.keys import prefix as paging
 from etcdkit.client.rpc import method
 from tests.client_halves import HALVES, block, done, listed
@@ -163,6 +164,22 @@ def test_responses_stay_small_where_large_values_follow_small_ones(client, monke
     assert len(sizes) < 50, "pages grow again"
     assert admin.import_keys(client, file) == admin.ImportReport(equal=300)
     assert max(sizes) < 26_000
+
+
+def test_pages_fit_a_slow_link_and_a_dead_one_ends_the_export(client, monkeypatch):
+    def time_out(target, answer):
+        if answer.ByteSize() > 200_000 or answer.kvs[0].key > last_key:
+            timeouts.append(answer.kvs[0].key)
+            raise timeout_error()
+
+    fill(client, numbered(200, bytes(10_000)))
+    after_each_call(monkeypatch, bulk.BulkClient, time_out)
+    timeouts, last_key = [], b"/b"
+    assert admin.export_keys(client, io.BytesIO()).keys == 200 and len(timeouts) == 2
+    timeouts, last_key = [], b"/a/0003"
+    with pytest.raises(admin.AdminError, match="deadline exceeded"):
+        exported(client)
+    assert len(timeouts) == 2
 
 
 def test_the_work_of_the_member_is_not_quadratic(client, monkeypatch):

@@ -1,7 +1,7 @@
 """Reads the keys below a prefix in pages, all at one revision.
 
 etcd limits a response only by its number of keys. So the sizes in each page set the limit of the next one, and a page
-that is refused for its size is read again in smaller ones.
+that is refused for its size, or does not arrive in time, is read again in smaller ones.
 
 A read with a limit still counts all keys up to the end of its range, so pages over one long range would take quadratic
 time. While a range has many keys, the reader therefore first finishes a prefix that is one byte longer:
@@ -13,13 +13,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.errors import Compacted, EtcdError
+from etcdkit.base.errors import DEADLINE_EXCEEDED, Compacted, EtcdError
 from etcdkit.client.keys.reader import Item, KeyReader, is_too_large
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
 PAGE_BYTES: Final = 2 * 1024 * 1024
+PAGE_BYTES_MIN: Final = 32 * 1024  # on a slow link
 PAGE_KEYS_FIRST: Final = 2
 # Where large values follow small ones, a member loads so many of them for one response.
 PAGE_KEYS_MAX: Final = 256
@@ -38,6 +39,7 @@ class PrefixReader(KeyReader[Item]):
         self._prefix = prefix
         self._narrowed = prefix  # Invariant: it begins with `_prefix`.
         self._limit = PAGE_KEYS_FIRST
+        self._page_bytes = PAGE_BYTES
 
     def request(self) -> rpc.RangeRequest:
         end = prefix_end(self._narrowed)
@@ -48,8 +50,11 @@ class PrefixReader(KeyReader[Item]):
     def recover(self, error: EtcdError) -> None:
         if error.text == Compacted.text and self.done:
             raise Compacted(f"revision {self.revision} was compacted while it was read: the result is incomplete")
-        if not is_too_large(error) or self._limit == 1:
+        is_late = error.code == DEADLINE_EXCEEDED and self.done > 0
+        if self._limit == 1 or not (is_late or is_too_large(error)):
             raise error
+        if is_late:
+            self._page_bytes = max(self._page_bytes // 4, PAGE_BYTES_MIN)
         self._limit = 1
 
     def _advance(self, answer: rpc.RangeResponse, following: bytes, used: int) -> None:
@@ -57,7 +62,7 @@ class PrefixReader(KeyReader[Item]):
         self.revision = self.revision or answer.header.revision
         self._note_progress(answer)
         if answer.kvs:
-            fitting = PAGE_BYTES * len(answer.kvs) // answer.ByteSize()
+            fitting = self._page_bytes * len(answer.kvs) // answer.ByteSize()
             # A page that the end of its range has cut short is no reason for smaller ones.
             wanted = 2 * used if answer.more else self._limit
             self._limit = max(1, min(fitting, wanted, PAGE_KEYS_MAX))
