@@ -99,6 +99,8 @@ def level_help(page: bytes) -> bytes:
     kept = []
     in_description = False
     newer_flags = NEWER_FLAGS + (b"|consistency" if page.startswith(b"NAME:\n\tmember list ") else b"")
+    if page.startswith(b"NAME:\n\tput "):
+        newer_flags += b"|ttl"  # our addition
     # The root's list of commands is left out: not all of etcdctl's are ours yet.
     start = (b"DESCRIPTION:", b"COMMANDS:") if page.startswith(b"NAME:\n\tetcdctl -") else (b"DESCRIPTION:",)
     for line in page.split(b"\n"):

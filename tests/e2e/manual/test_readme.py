@@ -71,6 +71,8 @@ hello, you two
 def test_the_tutorial_and_the_cluster_page_work_literally(tmp_path: Path, etcdctl: Path) -> None:
     blocks = (*_blocks(TUTORIAL), *_blocks("docs/operate/cluster.md"), RESTORE)
     dialogue = [turn for block in blocks for turn in read_dialogue(block)]
+    if etcdctl != ours_binary("etcdctl"):  # upstream lacks these two
+        dialogue = [turn for turn in dialogue if not {"ls", "--ttl"} & set(turn[0].split())]
     for program in (REPOSITORY / TUTORIAL).read_text().split("```python\n")[1:]:
         name, _, code = program.partition("```")[0].removeprefix("# ").partition("\n")
         assert any(f"python {name}" in command for command, _ in dialogue), f"no command runs {name}"
