@@ -8,7 +8,7 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from etcdkit import Client, Compacted, OutcomeUnknown, RequestTooLarge, admin
-from etcdkit.admin.keys import bulk
+from etcdkit.admin.keys import bulk, importing
 from etcdkit.client.core.failure import timeout_error
 from etcdkit.client.keys import prefix as paging
 from etcdkit.client.rpc import method
@@ -213,3 +213,20 @@ def test_a_key_that_is_created_during_an_import_is_kept(client, monkeypatch):
     after_each_call(monkeypatch, bulk.BulkClient, create_after_the_comparison)
     assert admin.import_keys(client, io.BytesIO(file_of({b"a": b"1", b"b": b"2"}))).written == 1
     assert content(client) == {b"a": b"theirs", b"b": b"2"}
+
+
+@pytest.mark.parametrize(("bytes_per_second", "writes_max"), [(10_000, 40), (60_000, 30), (10**8, 6)])
+def test_an_import_fits_its_transactions_to_the_link(client, monkeypatch, bytes_per_second, writes_max):
+    def send_slowly(self, target, request):
+        seconds = request.ByteSize() / bytes_per_second
+        if seconds > 5:
+            raise timeout_error()
+        durations.append(seconds)
+        return call(self, target, request)
+
+    call, durations, pairs = bulk.BulkClient.call, [], numbered(200, bytes(6000))
+    monkeypatch.setattr(bulk.BulkClient, "call", send_slowly)
+    monkeypatch.setattr(importing, "monotonic", lambda: sum(durations))
+    admin.import_keys(client, io.BytesIO(file_of(pairs)))
+    assert content(client) == pairs
+    assert len({each.mod_revision for each in client.scan()}) <= writes_max

@@ -1,4 +1,4 @@
-"""`etcdctl export` as a function. An import refuses the output of an export that has failed or was killed midway."""
+"""`etcdctl export` as a function. An import refuses the output of an export that has stopped between two pages."""
 
 from __future__ import annotations
 

@@ -8,6 +8,7 @@ Rules
   * Nothing is written before the check has passed, and nothing is ever deleted.
   * Equal keys are not written. So a second run finishes an interrupted one, and watchers see each change once.
   * A refused batch is halved. That fits it to the member's limits, or finds the line that is refused.
+  * A write that has timed out may still arrive, so it is not retried. Batches grow only while they are quick.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, nullcontext
 from dataclasses import dataclass
+from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.admin.errors import AdminError, FileError, file_errors
@@ -41,6 +43,8 @@ if TYPE_CHECKING:
 
 # Below the default limits of a member (1.5 MiB) and of nginx (1 MiB).
 BATCH_BYTES_MAX: Final = 512 * 1024
+BATCH_BYTES_MIN: Final = 32 * 1024
+BATCH_SECONDS: Final = 1.0  # well below the default timeouts
 
 Batch = list[ExportedKey]
 
@@ -146,11 +150,15 @@ class KeyImport:
             self._show(name, done, self._spool.count)
 
     def _batches(self) -> Iterator[Batch]:
+        """The time that the caller takes for a batch sets the size of the next one."""
         batch: Batch = []
-        size = 0
+        size, size_max = 0, BATCH_BYTES_MIN
         for each in self._spool:
-            if batch and (len(batch) >= self._keys_max or size + self._size_of(each) > BATCH_BYTES_MAX):
+            if batch and (len(batch) >= self._keys_max or size + self._size_of(each) > size_max):
+                began = monotonic()
                 yield batch
+                growth = 2 if monotonic() - began < BATCH_SECONDS else 0.5
+                size_max = min(max(int(size * growth), BATCH_BYTES_MIN), BATCH_BYTES_MAX)
                 batch, size = [], 0
             batch.append(each)
             size += self._size_of(each)
