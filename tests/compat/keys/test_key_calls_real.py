@@ -230,3 +230,17 @@ def test_an_import_fits_its_transactions_to_the_link(client, monkeypatch, bytes_
     admin.import_keys(client, io.BytesIO(file_of(pairs)))
     assert content(client) == pairs
     assert len({each.mod_revision for each in client.scan()}) <= writes_max
+
+
+def test_an_export_does_not_wait_behind_a_late_page(client, monkeypatch):
+    def call_through_a_tunnel(self, target, request):
+        answer, socket = call(self, target, request), self.connected(None).channel._sock
+        if answer.ByteSize() > 100_000 or socket in congested:
+            congested.append(socket)
+            raise timeout_error()
+        return answer
+
+    fill(client, numbered(30, bytes(10_000)))
+    call, congested = bulk.RpcClient.call, []
+    monkeypatch.setattr(bulk.RpcClient, "call", call_through_a_tunnel)
+    assert admin.export_keys(client, io.BytesIO()).keys == 30 and congested

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, BinaryIO, Final
 
 from google.protobuf.message import Message
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
 from etcdkit.client.core.attempts import LIMITED_SECONDS_MAX
 from etcdkit.client.core.failure import explain
 from etcdkit.client.keys.prefix import PAGE_BYTES
@@ -53,6 +53,8 @@ class BulkClient:
         try:
             return self._send(target, request)
         except EtcdError as error:
+            if error.code == DEADLINE_EXCEEDED:
+                self.close()  # On this connection, the next response would wait behind the late one.
             raise explain(error, is_write=is_write(target)) from None
 
     def close(self) -> None:
