@@ -29,8 +29,6 @@ fi
 if command -v "$python" >/dev/null; then
   "$python" -c 'import ensurepip, venv' 2>/dev/null || need python3-venv
   "$python" -c 'import os, sys, sysconfig; sys.exit(not os.path.exists(sysconfig.get_path("include") + "/Python.h"))' || need python3-dev
-  # lmdb has no wheel for Python 3.15, and its build runs this program.
-  command -v patch >/dev/null || "$python" -c 'import sys; sys.exit(sys.version_info >= (3, 15))' || need patch
 elif [ -n "${PYTHON:-}" ]; then
   echo "PYTHON=$PYTHON: there is no such program" >&2
   exit 1

@@ -92,23 +92,6 @@ def test_all_missing_packages_are_named_at_once(tmp_path, has_compiler):
     assert done.stderr.endswith(f"install {packages}\n" if has_compiler else f"install gcc {packages}\n")
 
 
-@pytest.mark.parametrize(("minor", "has_patch", "is_named"), [(14, False, False), (15, False, True), (15, True, False)])
-def test_patch_is_named_where_lmdb_is_built_from_source(tmp_path, minor, has_patch, is_named):
-    for name in ("bash", "dirname", "id"):
-        (tmp_path / name).symlink_to(shutil.which(name))
-    if has_patch:
-        (tmp_path / "patch").symlink_to(shutil.which("true"))
-    python = tmp_path / "python3"
-    python.write_text(f'#!/bin/sh\nexec "{sys.executable}" -c "import sys; sys.version_info = (3, {minor}); $2"\n')
-    python.chmod(0o755)
-
-    script = REPOSITORY / "tools/setup.sh"
-    done = subprocess.run([script], env={"PATH": tmp_path}, capture_output=True, text=True, check=False)
-
-    assert "install gcc" in done.stderr
-    assert done.stderr.endswith(" patch\n") == is_named
-
-
 def test_a_mistyped_python_is_named():
     environment = os.environ | {"PYTHON": "pyhton3"}
     done = subprocess.run([REPOSITORY / "tools/setup.sh"], env=environment, capture_output=True, text=True, check=False)
