@@ -92,12 +92,12 @@ nav:
       - Units, alerts, container: repository/contrib/README.md
   - Operate:
       - operate/cluster.md
+      - operate/auto-join.md
       - operate/keys.md
       - operate/maintenance.md
       - operate/memory.md
       - operate/failover.md
       - operate/upgrading.md
-      - operate/older-releases.md
       - operate/etcd-version.md
       - operate/backup.md
       - operate/self-repair.md
@@ -113,12 +113,17 @@ nav:
       - reference/data-directory.md
       - reference/connection-limits.md
       - reference/dashboard-api.md
+      - reference/client-interruptions.md
+      - reference/benchmark-results.md
+      - reference/older-releases.md
       - Python: reference/python.md
       - Changelog: repository/CHANGELOG.md
   - Internals:
       - internals/architecture.md
       - internals/design.md
       - internals/memory.md
+      - internals/storage.md
+      - internals/slow-disks.md
       - internals/simulator.md
       - internals/dependencies.md
       - Contributing: repository/CONTRIBUTING.md

@@ -34,6 +34,7 @@ from benchmarks.scenario import FLEET_CLIENTS, Workbench
 
 ROUNDS_DEFAULT: Final = 5
 DOCUMENT: Final = REPOSITORY / "docs/start/benchmarks.md"
+RESULTS: Final = REPOSITORY / "docs/reference/benchmark-results.md"
 CHART: Final = REPOSITORY / "docs/benchmarks/headline.svg"
 SERVERS: Final = {"ours": Contender.OURS, "etcd": Contender.ETCD}
 EXIT_FAILED: Final = 1
@@ -90,7 +91,7 @@ def main(arguments: list[str]) -> int:
 
 def write_page(run: Run, about: list[str], *, is_failover: bool) -> None:
     if is_failover:
-        report.write_document(DOCUMENT, report.failover_document(run))
+        report.write_document(RESULTS, report.failover_document(run))
         return
     for part in report.documents(run, about):
         report.write_document(DOCUMENT, part)
@@ -155,7 +156,7 @@ def show(run: Run) -> None:
 
 
 def show_stores(run: Run, stores: list[KubernetesStore]) -> None:
-    """Print the tables of the Kubernetes stores as Markdown, for docs/start/benchmarks.md."""
+    """Print the tables of the Kubernetes stores as Markdown, for docs/reference/benchmark-results.md."""
     for store in stores:
         print(f"\n{store.scale.name}:\n\n{tables.steps_table(run, store)}")
 

@@ -182,7 +182,7 @@ def documents(run: Run, about: list[str]) -> list[str]:
 
 
 def failover_document(run: Run) -> str:
-    """Return the failover table of docs/start/benchmarks.md, which comes from a run of its own."""
+    """Return the failover table of docs/reference/benchmark-results.md, which comes from a run of its own."""
     lines = [
         f"The longest put in ms: the median and the range of {run.rounds} rounds. Failed puts are summed over all.",
         "",

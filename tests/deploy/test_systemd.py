@@ -17,7 +17,7 @@ from tests.reference import REPOSITORY
 PAGE = "docs/deploy/systemd.md"
 INSTALL_WHEEL, LINK, INSTALL_UNIT = shell_blocks(PAGE, "Install")
 UPGRADE, ROLL_BACK = shell_blocks(PAGE, "Upgrade")
-(MAKE_LINK,) = shell_blocks("docs/operate/older-releases.md", "From 0.5")
+(MAKE_LINK,) = shell_blocks("docs/reference/older-releases.md", "From 0.5")
 (INSTALL_BACKUPS,) = shell_blocks(PAGE, "Backups")
 (RESTORE,) = shell_blocks(PAGE, "Restore")
 (CHANGE_MOUNT_POINT,) = shell_blocks(PAGE, "From an older unit")

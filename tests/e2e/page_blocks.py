@@ -30,7 +30,7 @@ ELSEWHERE: Final = {
     "sh docs/deploy/helm.md": "deploy/test_chart.py",
     "sh docs/deploy/statefulset.md": "deploy/test_statefulset.py",
     "sh docs/deploy/systemd.md": "deploy/test_systemd.py",
-    "sh docs/operate/older-releases.md: From 0.5": "deploy/test_systemd.py",
+    "sh docs/reference/older-releases.md: From 0.5": "deploy/test_systemd.py",
     "sh docs/operate/backup.md: Off-site backups": "deploy/test_offsite.py",
 }
 # Blocks that no test runs as they stand, by their beginning, and why.

@@ -9,9 +9,10 @@ from tools.compiled import REPOSITORY
 NUMBER = re.compile(r"\d[\d,]*(?:\.\d+)?")
 
 
-def read_figures(page, label):
+def read_figures(pages, label):
     """Return the first number in each of the two cells after this label: ours, and upstream's if it has one."""
-    rows = [line.split("|")[1:] for line in (REPOSITORY / page).read_text().splitlines() if line.startswith("|")]
+    lines = [line for page in pages for line in (REPOSITORY / page).read_text().splitlines()]
+    rows = [line.split("|")[1:] for line in lines if line.startswith("|")]
     (row,) = [row for row in rows if label in row[0]]
     return [found[0].replace(",", "") for cell in row[1:3] if (found := NUMBER.search(cell))]
 
@@ -32,8 +33,8 @@ def read_figures(page, label):
     ],
 )
 def test_the_readme_rounds_the_figures_of_the_benchmarks(readme_row, benchmark_row, scale):
-    shown = read_figures("README.md", readme_row)
-    measured = read_figures("docs/start/benchmarks.md", benchmark_row)
+    shown = read_figures(["README.md"], readme_row)
+    measured = read_figures(["docs/start/benchmarks.md", "docs/reference/benchmark-results.md"], benchmark_row)
 
     assert shown
     for short, exact in zip(shown, measured, strict=True):

@@ -1,7 +1,7 @@
 """The rules of maintenance: which tasks may run together, and how much disk space each may take.
 
 server/upkeep/schedule.py admits tasks by the first part. Tasks and their child processes ask the second part before
-they write. docs/internals/design.md has both as one table.
+they write. docs/internals/storage.md has both as one table.
 """
 
 from __future__ import annotations

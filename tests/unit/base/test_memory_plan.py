@@ -52,7 +52,7 @@ def test_the_manual_has_the_sum_of_all_parts():
     rows = [" | ".join([name, *(f"{column[name] // MIB:,}" for column in columns)]) for name in columns[0]]
     table = "".join(f"| {row} |\n" for row in rows)
 
-    assert table in (DOCS / "internals/design.md").read_text(), f"the rows should be:\n{table}"
+    assert table in (DOCS / "internals/memory.md").read_text(), f"the rows should be:\n{table}"
 
 
 def test_the_manual_has_the_shares_of_the_plan():

@@ -270,7 +270,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("discovery-password", "string", "", NEWER, WORKS, "Password at the discovery service.", key=NO_KEY),
     # --- Features that etcd does not have
     ServerFlag("behave-as", "select", "auto", OURS, WORKS, "Upstream version to behave as: '3.5', '3.6', '3.7', or 'auto' (the data directory's version, else the joined cluster's, else 3.5).", choices=BEHAVE_AS_CHOICES, note="See [upgrading](../operate/upgrading.md)."),
-    ServerFlag("auto-join", "bool", "false", OURS, WORKS, "If this member has no data, bootstrap or join the cluster of --initial-cluster automatically.", note="See [cluster](../operate/cluster.md)."),
+    ServerFlag("auto-join", "bool", "false", OURS, WORKS, "If this member has no data, bootstrap or join the cluster of --initial-cluster automatically.", note="See [auto-join](../operate/auto-join.md)."),
     ServerFlag("auto-join-user", "string", "", OURS, WORKS, "User with the root role for --auto-join's membership changes, if authentication is enabled."),
     ServerFlag("auto-join-password-file", "string", "", OURS, WORKS, "File whose first line is the password of --auto-join-user."),
     ServerFlag("auto-join-cert-file", "string", "", OURS, WORKS, "Client certificate for --auto-join (default: --client-cert-file, or --cert-file)."),
