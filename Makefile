@@ -19,7 +19,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim crash soak sizes neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim crash soak sizes neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
 
 LIST_TARGETS = awk -F ' *\#\# ' '/^\#\#\# / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* \#\# / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }'
 
@@ -191,6 +191,9 @@ kubernetes: dev       ## Kubernetes' control plane on three members, from kubead
 	programs="$$(tools/kubernetes.sh)" && .venv/bin/python -m tests.kubernetes --programs="$$programs" $(ARGS)
 
 ### Publishing
+
+gate: dev             ## as root: the release gate, for many hours; resumes; ARGS=--list prints its steps and record
+	@.venv/bin/python tools/gate.py $(ARGS)
 
 docs:                 ## the documentation site, into build/site
 	@tools/build_docs.sh
