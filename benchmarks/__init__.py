@@ -2,7 +2,10 @@
 
     __main__ > runner (rounds: A B A B ...) > scenario.measure(workbench, contender) > Sample > report
 
+Scenarios, which `catalogue` lists:
+
     real        the load of real clusters: quiet TLS connections, a slow pace, large values
+    everyday    a few dozen updates a second from Go's client
     distance    5 ms between the members, through a relay
     requests    h2load, or our own client if each request needs another key
     secured     over TLS, and with a user's token
@@ -12,8 +15,25 @@
     watches     one put, and a thousand watchers
     stores      memory use, and the start with a large store
     full_size   routine work on the store of a Kubernetes cluster, at four scales
-    clients     the load clients, each in its own process, and the empty server that measures their limit
-    paired      a command of its own: a small difference between two builds, or the cost of a flag
+    large       maintenance of millions of small keys
+    pauses      the longest pause of the event loop with such a store
+    growth      the cost of a small request when the state is ten times as large
+    storms      overload of members with 512 MiB
+    starts      the CPU time of a member's start, and of etcdctl
+    v2, python_clients, tool_loads      the v2 API, the Python client, and etcd's own `benchmark` tool
+
+Commands of their own:
+
+    paired      a small difference between two builds, or the cost of a flag
+    neighbours  a bystander beside fast, slow and hung clients
+    key_tools   `etcdctl ls`, `export` and `import`
+
+Shared:
+
+    member, process, children, machine      start and measure the servers
+    clients, go_clients, h2load, capacity   the load clients, each in its own process, and their own limit
+    messages, access, relay, turns          requests, credentials, delays, and servers that take turns
+    charts, pictures                        SVG for the manual
 
 How to read the results, and what they do not show: docs/start/benchmarks.md.
 """

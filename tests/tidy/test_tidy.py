@@ -66,6 +66,14 @@ def tracked_files() -> list[Path]:
     return [path for path in paths if path.is_file()]
 
 
+def test_git_marks_exactly_the_generated_code():
+    code = [path for path in tracked_files() if path.is_relative_to(SOURCE) and path.suffix in (".py", ".pyi")]
+    generated = {path for path in code if "do not edit" in path.read_text()[:200].lower()}
+    marked = subprocess.check_output(["git", "ls-files", ":(attr:linguist-generated)"], cwd=REPOSITORY, text=True)
+
+    assert generated and generated == {REPOSITORY / name for name in marked.splitlines()}
+
+
 # Every machine has these: a checkout that lies directly in one says nothing by it.
 COMMON_FOLDERS = {"/", "/tmp", "/var/tmp", "/opt", "/srv", "/usr/src", "/mnt"}
 
