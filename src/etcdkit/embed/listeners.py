@@ -19,6 +19,7 @@ from contextlib import asynccontextmanager
 from etcdkit.base.log import log_error, log_info
 from etcdkit.base.urls import Url, parse_url
 from etcdkit.embed.settings.config import Config
+from etcdkit.embed.startup_log import log_dashboard
 from etcdkit.embed.tls import MemberTls
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux, ProtocolServer
@@ -166,6 +167,10 @@ class Listeners:
         config = self._config
         for listener in self._of_clients:
             await listener.start()
+        # With ports for HTTP, which come last, the others serve only gRPC.
+        http_urls = config.listen_client_http_urls or config.listen_client_urls
+        for url, listener in zip(http_urls, self._of_clients[-len(http_urls) :], strict=True):
+            log_dashboard(self._log, config, parse_url(url), listener.port)
         log_info(self._log, "ready to serve client requests")
         for url in (*config.listen_client_urls, *config.listen_client_http_urls):
             if parse_url(url).is_secure:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.base.version import RELEASE
 from tests.browser import Browser, Page
 from tests.clients.machine import find_program, need
 from tests.dashboard_data import fill
@@ -44,6 +45,7 @@ def test_each_view(tmp_path: Path, browser: Browser) -> None:
         fill(client)
         page = browser.open(f"{etcd.client_url}/dashboard/")
         page.wait_text("Healthy: single voter")
+        page.wait_text(f"etcdkit {RELEASE}")
         walk.try_functions(page)
         walk.look_around(page)
         walk.change_keys(page, client)

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from etcdkit.base.version import RELEASE
 from tests.compat.security.test_tls_cluster_real import wait_printed
 from tests.e2e.dashboard.test_dashboard import lent
 from tests.ours import ours_binary
@@ -57,4 +58,5 @@ def test_all_members_are_reached(tmp_path: Path) -> None:
         for overview in found:
             assert overview["verdict"]["text"] == "Healthy: tolerates 1 failure", overview["members"]
             assert {member["version"] for member in overview["members"]} == {"3.5.33", "3.5.1"}
+            assert sorted(member["release"] for member in overview["members"]) == ["", RELEASE, RELEASE]
             assert all("puts" in member["numbers"] for member in overview["members"])

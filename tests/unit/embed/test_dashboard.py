@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import shutil
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from etcdkit.api.dashboard.member_calls import MemberCalls
 from etcdkit.api.dashboard.member_route import MemberAddress
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import silent_logger
+from etcdkit.base.version import RELEASE
 from etcdkit.client.rpc.method import MAINTENANCE_STATUS
 from etcdkit.embed.dashboard import known_hosts, make_peer_channels
 from etcdkit.embed.settings.config import Config
@@ -46,6 +48,7 @@ def test_it_can_be_turned_off(tmp_path: Path, setting: str, status: int) -> None
                         timeout_seconds=PATIENCE_SECONDS,
                     )
                     assert b'"puts":' in answer.body and b"Healthy:" in answer.body
+                    assert json.loads(answer.body)["members"][0]["release"] == RELEASE
 
     run(scenario())
 

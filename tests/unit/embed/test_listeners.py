@@ -139,3 +139,22 @@ def test_one_port_with_and_without_tls(tmp_path: Path, has_http_port: bool) -> N
             await etcd.stop()
 
     run(scenario())
+
+
+@pytest.mark.parametrize("http_urls", [(), ("http://localhost:0",)])
+def test_the_logged_address_opens_the_dashboard(tmp_path, http_urls):
+    lines = Lines()
+    config = make_config(
+        tmp_path, listen_client_urls=(ANY_PORT,), listen_client_http_urls=http_urls, listen_peer_urls=(ANY_PORT,)
+    )
+
+    async def scenario():
+        etcd = Etcd(config, logger_with(lines))
+        await etcd.start()
+        try:
+            (url,) = [line["url"] for line in lines.lines if line["msg"] == "serving the dashboard"]
+            assert (await fetch(url, timeout_seconds=PATIENCE_SECONDS)).status == 200
+        finally:
+            await etcd.stop()
+
+    run(scenario())

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from etcdkit.base.urls import parse_url
 from etcdkit.base.version import RELEASE
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.startup_log import log_starting
+from etcdkit.embed.startup_log import log_dashboard, log_starting
 from tests.unit.log_lines import Lines, logger_with
 
 
@@ -38,3 +39,21 @@ def test_urls_of_discovery_are_logged_without_passwords() -> None:
     entry = lines.lines[0]
 
     assert (entry["discovery-url"], entry["discovery-proxy"]) == ("http://u:(hidden)@h/t", "p:(hidden)@h:1")
+
+
+@pytest.mark.parametrize(
+    ("setting", "url", "logged"),
+    [
+        ("loopback", "http://localhost:0", ["http://localhost:7/dashboard/"]),
+        ("loopback", "https://0.0.0.0:7", ["https://127.0.0.1:7/dashboard/"]),
+        ("loopback", "http://[::]:7", ["http://[::1]:7/dashboard/"]),
+        ("loopback", "http://10.0.0.1:7", []),
+        ("true", "http://10.0.0.1:7", ["http://10.0.0.1:7/dashboard/"]),
+        ("true", "unix://socket:7", []),
+        ("false", "http://127.0.0.1:7", []),
+    ],
+)
+def test_the_dashboard_is_logged_only_where_it_opens(setting, url, logged):
+    lines = Lines()
+    log_dashboard(logger_with(lines), Config(enable_dashboard=setting), parse_url(url), 7)
+    assert [line["url"] for line in lines.lines] == logged

@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from etcdkit.api.dashboard.calls import ClusterCalls, asks_for_login
 from etcdkit.api.dashboard.fields import Fields
-from etcdkit.api.dashboard.numbers import read_numbers
+from etcdkit.api.dashboard.numbers import read_numbers, read_release
 from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion, after_removal, has_quorum, judge
 from etcdkit.base.errors import INVALID_ARGUMENT, EtcdError
 from etcdkit.client.rpc import method
@@ -22,7 +22,7 @@ class _Found(NamedTuple):
     member: rpc.Member
     status: rpc.StatusResponse | None
     error: str
-    numbers: dict[str, Any]
+    metrics: str
     is_unknown: bool = False
 
     @property
@@ -86,6 +86,7 @@ def _describe(
 ) -> dict[str, Any]:
     member, status = found.member, found.status or rpc.StatusResponse()
     voice = found.voice
+    numbers = read_numbers(found.metrics)
     is_leader = member.ID == leader and found.status is not None
     lag = max(0, index - (status.raftAppliedIndex or status.raftIndex))
     # Otherwise the members that do not answer may have committed more than `index`.
@@ -97,15 +98,16 @@ def _describe(
         "has_started": bool(member.name),
         "error": found.error,
         "version": status.version,
+        "release": read_release(found.metrics),
         "size": status.dbSize,
         "in_use": status.dbSizeInUse,
-        "quota": status.dbSizeQuota or int(found.numbers.get("quota", 0)),
+        "quota": status.dbSizeQuota or int(numbers.get("quota", 0)),
         "lag": lag if found.status and (lag or is_lag_exact) else None,
         "is_lag_exact": is_lag_exact,
         "alarms": [_ALARMS.get(alarm.alarm, "UNKNOWN") for alarm in alarms if alarm.memberID == member.ID],
         "peer_urls": list(member.peerURLs),
         "client_urls": list(member.clientURLs),
-        "numbers": found.numbers,
+        "numbers": numbers,
         "after_removal": after_removal(voices, voices[voices.index(voice)])._asdict(),
         "after_promotion": after_promotion(voices, voices[voices.index(voice)])._asdict() if member.isLearner else None,
     }
@@ -125,31 +127,31 @@ async def _list_alarms(calls: ClusterCalls) -> Sequence[rpc.AlarmMember]:
 
 
 async def _ask(calls: ClusterCalls, member: rpc.Member) -> _Found:
-    """Ask one member for its status and its numbers, at the same time."""
-    found, numbers = await asyncio.gather(_ask_status(calls, member), _read_numbers(calls, member))
+    """Ask one member for its status and its metrics, at the same time."""
+    found, metrics = await asyncio.gather(_ask_status(calls, member), _read_metrics(calls, member))
     # Metrics have no cluster ID, so they may be those of another cluster's member with the same member ID.
-    return found if found.is_unknown else _Found(member, found.status, found.error, numbers)
+    return found if found.is_unknown else _Found(member, found.status, found.error, metrics)
 
 
 async def _ask_status(calls: ClusterCalls, member: rpc.Member) -> _Found:
     if not member.name:
-        return _Found(member, None, "It has not started yet.", {})
+        return _Found(member, None, "It has not started yet.", "")
     try:
         async with asyncio.timeout(calls.answer_seconds):
-            return _Found(member, await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), member), "", {})
+            return _Found(member, await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), member), "", "")
     except TimeoutError:
-        return _Found(member, None, f"No answer within {calls.answer_seconds:.0f} seconds.", {})
+        return _Found(member, None, f"No answer within {calls.answer_seconds:.0f} seconds.", "")
     except WrongMember as error:
-        return _Found(member, None, f"Not found at its client URL: {error}.", {}, is_unknown=True)
+        return _Found(member, None, f"Not found at its client URL: {error}.", "", is_unknown=True)
     except EtcdError as error:
         if asks_for_login(error):
             raise
-        return _Found(member, None, error.text, {})
+        return _Found(member, None, error.text, "")
 
 
-async def _read_numbers(calls: ClusterCalls, member: rpc.Member) -> dict[str, Any]:
+async def _read_metrics(calls: ClusterCalls, member: rpc.Member) -> str:
     try:
         async with asyncio.timeout(calls.answer_seconds):
-            return read_numbers(await calls.read_metrics(member))
+            return await calls.read_metrics(member)
     except TimeoutError:
-        return {}
+        return ""

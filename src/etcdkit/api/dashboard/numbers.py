@@ -1,4 +1,4 @@
-"""The numbers behind the page's lines, from the text of a member's /metrics.
+"""The numbers behind the page's lines, and the release, from the text of a member's /metrics.
 
 Counters and histograms grow for ever; the page computes rates and percentiles from the difference of two answers.
 """
@@ -26,6 +26,13 @@ _LINE: Final = re.compile(
     rf'^({"|".join([*COUNTERS, *HISTOGRAMS])})(?:\{{le="([^"]+)"\}})? (\S+)$',
     re.MULTILINE,
 )
+_RELEASE: Final = re.compile(r'^etcdkit_release_info\{release="([^"]+)"\} ', re.MULTILINE)
+
+
+def read_release(text: str) -> str:
+    """Return the member's etcdkit release; empty for upstream, and for a release without that metric."""
+    found = _RELEASE.search(text)
+    return found[1] if found else ""
 
 
 def read_numbers(text: str) -> dict[str, Any]:

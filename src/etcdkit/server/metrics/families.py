@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 
 from etcdkit.base import system
 from etcdkit.base.ids import format_id
+from etcdkit.base.version import RELEASE
 from etcdkit.server.metrics import readers
 from etcdkit.server.metrics.histogram import Histogram
 from etcdkit.server.metrics.source import DISK_BUCKETS, INDEX_COMPACTION_PAUSE_MS_BUCKETS
@@ -177,6 +178,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     # Identity
     Family("etcd_server_id", "gauge", "This member's id, as a label.", lambda s: readers.identity(format_id(s.member_id)), ("server_id",)),
     Family("etcd_server_version", "gauge", "This member's version, as a label.", lambda s: readers.identity(s.settings.behavior.version), ("server_version",)),
+    Family("etcdkit_release_info", "gauge", "The etcdkit release that this member runs, as a label.", lambda s: readers.identity(RELEASE), ("release",)),
     Family("etcd_cluster_version", "gauge", "The cluster's version, as a label.", lambda s: readers.identity(".".join(s.membership.version.split(".")[:2])), ("cluster_version",)),
     # gRPC, as in go-grpc-prometheus: every method with every code, also if the count is 0.
     Family("etcd_server_client_requests_total", "counter", "Calls by kind and version of the client.", readers.client_requests, ("type", "client_api_version")),

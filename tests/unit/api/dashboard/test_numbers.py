@@ -1,6 +1,6 @@
 from __future__ import annotations
 
-from etcdkit.api.dashboard.numbers import read_numbers
+from etcdkit.api.dashboard.numbers import read_numbers, read_release
 
 TEXT = """# HELP etcd_mvcc_put_total Total
 # TYPE etcd_mvcc_put_total counter
@@ -20,3 +20,8 @@ def test_counters_and_histograms() -> None:
 
 def test_another_text_has_no_numbers() -> None:
     assert read_numbers("404 page not found") == {}
+
+
+def test_a_release_is_known_only_from_its_metric():
+    assert read_release(TEXT + 'etcdkit_release_info{release="1.2.3"} 1\n') == "1.2.3"
+    assert read_release(TEXT) == ""

@@ -65,7 +65,7 @@ function memberRow(member) {
     return el("tr", {}, name, el("td", { colspan: 6, class: "error", "data-head": "" }, explain(member.error)));
   const cells = {
     Role: el("span", {}, member.role, " ", warnings.map((warning) => el("span", { class: "tag warn" }, warning))),
-    Version: member.version,
+    Version: el("span", { class: "version" }, member.version, member.release ? el("small", {}, `etcdkit ${member.release}`) : ""),
     Data: showLag(member),
     Size: showSize(member.size),
     "In use": showSize(member.in_use),
