@@ -9,6 +9,7 @@ import subprocess
 import yaml
 
 from tools.compiled import REPOSITORY
+from tools.gate import STEPS
 
 
 def make(*words: str) -> list[str]:
@@ -47,3 +48,8 @@ def test_the_hooks_of_git_run_what_make_check_runs() -> None:
     hooks = yaml.safe_load((REPOSITORY / ".pre-commit-config.yaml").read_text())["repos"][0]["hooks"]
 
     assert ["tools/setup.sh dev", *[hook["entry"] for hook in hooks]] == make("--dry-run", "check")
+
+
+def test_the_gate_names_targets_that_exist():
+    targets = {line.split()[1] for line in make("help-all") if line.startswith("make")}
+    assert {arguments.split()[0] for arguments in STEPS.values()} - targets == set()
