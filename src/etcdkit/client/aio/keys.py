@@ -8,6 +8,7 @@ from typing import Protocol
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
 from etcdkit.client.keys.history import HistoryEnd, VersionReader
 from etcdkit.client.keys.reader import Item, KeyReader
 from etcdkit.client.rpc import method
@@ -42,6 +43,9 @@ class AsyncKeyHistory:
         self._space = space
         self._key = key
         self._reader = VersionReader(key)
+
+    def __repr__(self) -> str:
+        return describe(self, key=self._key, end=self.end)
 
     @property
     def end(self) -> HistoryEnd | None:
