@@ -86,7 +86,7 @@ class Etcd:
         self._is_watching_callbacks = False
 
     def __repr__(self) -> str:
-        return describe(self, name=self.config.name, endpoints=self.client_endpoints)
+        return describe(self, name=self.config.name, client_urls=self.config.advertise_client_urls)
 
     @property
     def server(self) -> Server:

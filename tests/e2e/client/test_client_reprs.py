@@ -1,5 +1,8 @@
 """What `repr` and `dir` show of the public objects."""
 
+import asyncio
+import logging
+
 import pytest
 
 import etcdkit
@@ -62,3 +65,10 @@ def test_settings_hide_their_passwords(etcd_server):
 
 def test_a_fake_without_the_constructor_has_one():
     assert repr(Client.__new__(Client)) == "<Client>"
+
+
+def test_a_member_has_a_repr_without_open_ports():
+    async def describe():
+        return repr(etcdkit.Etcd(etcdkit.Config(name="idle"), logging.getLogger("test")))
+
+    assert "idle" in asyncio.run(describe())
