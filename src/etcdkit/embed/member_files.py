@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import sys
 import time
 from collections.abc import Callable, Iterable
 
@@ -19,6 +20,7 @@ from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.store_version import StoreFolder
+from etcdkit.storage.commit_rules import urgent_bytes
 
 
 def open_backend(config: Config, plan: Plan, log: logging.Logger, wake: Callable[[], None]) -> Backend:
@@ -28,6 +30,8 @@ def open_backend(config: Config, plan: Plan, log: logging.Logger, wake: Callable
         StoreFolder(plan.facts.data_dir.db, is_checked=True),
         batch_interval_seconds=config.batch_interval_seconds,
         batch_limit=config.batch_limit,
+        # An interval that the operator has set holds for large buffers, too.
+        urgent_bytes=sys.maxsize if config.backend_batch_interval_seconds > 0 else urgent_bytes(config.quota_bytes),
         congested_bytes=config.memory_plan.write_buffer_bytes,
         map_size=2 * max(config.quota_backend_bytes, 0) or MAP_BYTES,
         wake=wake,

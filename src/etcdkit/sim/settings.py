@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from etcdkit.base.behavior import BEHAVIORS
+from etcdkit.storage.commit_rules import BATCH_INTERVAL_SECONDS_DEFAULT, URGENT_SECONDS
 
 # Share of runs with a single member.
 ALONE_SHARE: Final = 0.07
@@ -123,7 +124,7 @@ def choose_settings(rng: random.Random) -> Settings:
         delay_seconds=rng.choice((0.0005, 0.005, 0.03)),
         sync_seconds=rng.choice((0.0005, 0.005, 0.03)),
         is_disk_busy=rng.random() < 0.5,
-        commit_interval_seconds=rng.choice((0.1, 0.5, 2.0)),
+        commit_interval_seconds=rng.choice((URGENT_SECONDS, BATCH_INTERVAL_SECONDS_DEFAULT, 2.0)),
         commit_seconds=rng.choice((0.0, 0.05, 0.3)),
         congested_steps=rng.choice((20, 1_000_000)),
         snapshot_count=rng.choice((8, 25, 10_000)),

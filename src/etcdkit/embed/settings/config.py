@@ -25,12 +25,12 @@ from etcdkit.embed.settings.feature_gates import GATES, STAGE_GATES, parse_gates
 from etcdkit.embed.settings.flag_table import BY_NAME, LOG_ROTATION_DEFAULT
 from etcdkit.embed.settings.flags import choices_text, parse_value
 from etcdkit.server.settings import NAME_DEFAULT, ServerSettings, usual
+from etcdkit.storage.commit_rules import BATCH_INTERVAL_SECONDS_DEFAULT
 
 PEER_URL_DEFAULT: Final = "http://localhost:2380"
 CLIENT_URL_DEFAULT: Final = "http://localhost:2379"
 INITIAL_CLUSTER_DEFAULT: Final = f"{NAME_DEFAULT}={PEER_URL_DEFAULT}"
 
-BACKEND_BATCH_INTERVAL_SECONDS_DEFAULT: Final = 0.1
 BACKEND_BATCH_LIMIT_DEFAULT: Final = 10_000
 # gRPC's own defaults, for settings that etcd does not set.
 STREAMS_DEFAULT: Final = 4_294_967_295
@@ -326,7 +326,7 @@ class Config(ServerSettings):
 
     @property
     def batch_interval_seconds(self) -> float:
-        return usual(self.backend_batch_interval_seconds, BACKEND_BATCH_INTERVAL_SECONDS_DEFAULT)
+        return usual(self.backend_batch_interval_seconds, BATCH_INTERVAL_SECONDS_DEFAULT)
 
     @property
     def batch_limit(self) -> int:

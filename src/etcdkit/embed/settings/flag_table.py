@@ -130,7 +130,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("max-wals", "uint", "5", MEMBER, WORKS, "Write-ahead log files to keep (0: all)."),
     ServerFlag("quota-backend-bytes", "int64", "0", MEMBER, WORKS, "Store size that raises the NOSPACE alarm (0: 2 GiB, negative: never)."),
     ServerFlag("backend-bbolt-freelist-type", "string", "map", MEMBER, HARMLESS, "Free list of bbolt: map or array.", "bbolt_freelist_type", note="The live store is not bbolt."),
-    ServerFlag("backend-batch-interval", "duration", "0s", MEMBER, WORKS, "Longest time between two commits of the store (0s: 100ms)."),
+    ServerFlag("backend-batch-interval", "duration", "0s", MEMBER, WORKS, "Longest time between two commits of the store (0s: 1s, or 100ms under heavy load)."),
     ServerFlag("backend-batch-limit", "int", "0", MEMBER, WORKS, "Maximum operations per store commit (0: 10000)."),
     ServerFlag("max-txn-ops", "uint", "128", MEMBER, WORKS, "Maximum operations per transaction."),
     ServerFlag("max-request-bytes", "uint", "1572864", MEMBER, WORKS, "Largest request accepted from a client, in bytes."),

@@ -112,6 +112,7 @@ class SnapshotInstaller:
             raise
         await run_in_turns((step for step in freeing), "snapshots")
         # The database of Go's etcd can have a lower index than its snapshot. A restart needs the file until the commit.
+        self._backend.commit_soon()
         await wait_job(self._backend, lambda: self._backend.committed_index >= snapshot.index)
         await self._disk.run(partial(self._remove_files, snapshot.index))
         log_info(self._log, "applied snapshot", **fields)

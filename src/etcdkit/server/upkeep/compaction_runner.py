@@ -167,13 +167,13 @@ class CompactionRunner:
 
     async def _wait_committed(self) -> None:
         while not self._backend.are_deletions_committed():
+            if not self._backend.is_committing():
+                self._backend.commit_soon()
             self._backend.poll(self._loop.time())  # an idle member would begin the commit only at its next tick
             await asyncio.sleep(COMMIT_POLL_SECONDS)
 
     async def _measure(self) -> None:
-        if not self._backend.are_deletions_committed():
-            self._backend.commit_soon()
-            await self._wait_committed()
+        await self._wait_committed()
         await run_in_turns(self._backend.end_deletions(), "compaction")
 
     def _finish(self, revision: int, took: float) -> None:

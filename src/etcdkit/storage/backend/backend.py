@@ -42,6 +42,7 @@ from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import STORE_FILE, StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker
+from etcdkit.storage.commit_rules import BATCH_INTERVAL_SECONDS_DEFAULT, URGENT_BYTES_MAX
 from etcdkit.storage.maintenance_rules import check_copy, check_spare_room
 
 # How often flush checks whether a job still holds commits back.
@@ -62,6 +63,7 @@ class Backend(Layers):
         *,
         batch_interval_seconds: float,
         batch_limit: int,
+        urgent_bytes: int,
         congested_bytes: int,
         map_size: int,
         wake: Callable[[], None] | None,
@@ -79,6 +81,7 @@ class Backend(Layers):
             self._cleanup,
             batch_interval_seconds=batch_interval_seconds,
             batch_limit=batch_limit,
+            urgent_bytes=urgent_bytes,
             congested_bytes=congested_bytes,
         )
         self._deletions = DeletionBudget(self, self._committer)
@@ -91,8 +94,9 @@ class Backend(Layers):
         cls,
         place: StoreFolder | Path | str,
         *,
-        batch_interval_seconds: float = 0.1,
+        batch_interval_seconds: float = BATCH_INTERVAL_SECONDS_DEFAULT,
         batch_limit: int = 10_000,
+        urgent_bytes: int = URGENT_BYTES_MAX,
         congested_bytes: int = CONGESTED_BYTES,
         map_size: int = MAP_BYTES,
         wake: Callable[[], None] | None = None,
@@ -107,6 +111,7 @@ class Backend(Layers):
                 version,
                 batch_interval_seconds=batch_interval_seconds,
                 batch_limit=batch_limit,
+                urgent_bytes=urgent_bytes,
                 congested_bytes=congested_bytes,
                 map_size=map_size,
                 wake=wake,

@@ -2,7 +2,8 @@
 
 Rules
   * A buffer is frozen only at a boundary: right after end_entry (or end_batch), when it holds no effect of a
-    half-applied entry. It is frozen every `batch_interval_seconds`, at `batch_limit` operations, or when it is large.
+    half-applied entry. It is frozen after `batch_interval_seconds`, sooner if it is urgent (see `commit_rules`), and at
+    once if it is full.
   * One commit is in flight at a time. None begins while a background job holds commits back, unless that job asks.
   * The map cannot grow under a view. While it waits, callers delay new views; before it is full, apply pauses.
 """
@@ -22,12 +23,13 @@ from etcdkit.storage.backend.layers import Layers
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.worker import Worker
+from etcdkit.storage.commit_rules import URGENT_BUCKETS, URGENT_SECONDS
 
 # If a commit is in flight and the live buffer has this size, apply must pause: this limits the memory.
 CONGESTED_BYTES: Final = WRITE_BUFFER_BYTES_MAX
 # A buffer with this share of that size is frozen at once: this limits the size of one commit.
 FREEZE_SHARE: Final = 0.25
-# Ten commits a second: enough for several minutes between two scrapes of the metrics.
+# At ten commits a second, enough for several minutes between two scrapes of the metrics.
 COMMIT_DURATIONS_MAX: Final = 4096
 
 
@@ -43,6 +45,7 @@ class Committer:
         *,
         batch_interval_seconds: float,
         batch_limit: int,
+        urgent_bytes: int,
         congested_bytes: int,
     ) -> None:
         self._layers = layers
@@ -51,6 +54,7 @@ class Committer:
         self._cleanup = cleanup
         self._batch_interval_seconds = batch_interval_seconds
         self._batch_limit = batch_limit
+        self._urgent_bytes = urgent_bytes
         self._congested_bytes = congested_bytes
         self._freeze_bytes = int(FREEZE_SHARE * congested_bytes)
         self._commit: Commit | None = None
@@ -111,7 +115,14 @@ class Committer:
             return False
         if self._dirty_since is None:
             self._dirty_since = now
-        return now - self._dirty_since >= self._batch_interval_seconds or self.is_buffer_full() or self.is_commit_asked
+        age = now - self._dirty_since
+        if age >= self._batch_interval_seconds or self.is_buffer_full() or self.is_commit_asked:
+            return True
+        return age >= URGENT_SECONDS and self._is_urgent()
+
+    def _is_urgent(self) -> bool:
+        layers = self._layers
+        return layers.live_bytes >= self._urgent_bytes or any(layers.has_changes(bucket) for bucket in URGENT_BUCKETS)
 
     def _begin_commit(self) -> None:
         self.is_map_waiting = not self._layers.grow_map()

@@ -277,6 +277,10 @@ class Layers:
         """Whether there is anything to freeze."""
         return self.live_ops > 0 or self._index != self._frozen_index
 
+    def has_changes(self, bucket: Bucket) -> bool:
+        """Return whether the live buffer has a put or a deletion for this bucket."""
+        return bool(self._live[bucket])
+
     def freeze(self, worker: Worker) -> Commit:
         """Freeze the live buffer together with its consistent index, and begin its commit."""
         if not self.is_at_boundary or self.is_wal_unsynced:

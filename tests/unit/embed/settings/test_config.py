@@ -67,7 +67,7 @@ def test_quota(given: int, bytes_: int) -> None:
 
 # Flag, the property that is used, and what 0 means: the real one's source says so, its help text not always.
 ZEROS = (
-    ("backend_batch_interval_seconds", "batch_interval_seconds", 0.1),
+    ("backend_batch_interval_seconds", "batch_interval_seconds", 1.0),
     ("backend_batch_limit", "batch_limit", 10_000),
     ("snapshot_count", "entries_per_snapshot", 100_000),
     ("snapshot_catchup_entries", "entries_kept", 5_000),

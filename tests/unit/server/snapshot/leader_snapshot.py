@@ -137,7 +137,8 @@ async def open_follower(
     follower = Follower()
     # Without watchers, the server has new events to write only after it has installed a snapshot.
     listener = ApiListener(write_events=lambda: follower.note("restored"))
-    async with open_member(directory / "live", listener=listener) as member:
+    # With this interval, an installation that waits for the timer of the commits does not end.
+    async with open_member(directory / "live", listener=listener, backend_batch_interval_seconds=3600) as member:
         follower.member = member
         await member.elect()
         await member.put(puts)

@@ -128,9 +128,9 @@ def test_the_interval_starts_with_the_first_write(backend: Backend) -> None:
     backend.end_entry(1, 1)
 
     backend.poll(100.0)
-    backend.poll(100.05)
+    backend.poll(100.95)
     assert not backend.is_committing()
-    backend.poll(100.11)
+    backend.poll(101.01)
     assert backend.is_committing()
 
 

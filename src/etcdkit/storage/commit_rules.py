@@ -1,0 +1,30 @@
+"""How long a change may wait in the write buffer before the store commits it.
+
+The WAL alone makes a write durable. A commit has a fixed cost of many pages and two flushes, so small changes of keys
+and leases wait for each other. Two kinds of buffer are urgent:
+
+  * One with any other change: members, versions, authentication, alarms, a compaction. The WAL's commit index can lag,
+    so after a kill only the store may show that these are in force.
+  * A large one. It gains little by waiting, and its flush would delay the WAL's syncs.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from etcdkit.storage.schema import buckets
+
+BATCH_INTERVAL_SECONDS_DEFAULT: Final = 1.0
+# Upstream's default for all changes.
+URGENT_SECONDS: Final = 0.1
+URGENT_BUCKETS: Final = tuple(bucket for bucket in buckets.ALL if bucket not in (buckets.KEY, buckets.LEASE))
+URGENT_BYTES_MAX: Final = 1 << 20
+# `dbSize` can only estimate what a buffer adds to the file. This limits the error in the check of a small quota.
+URGENT_SHARE_OF_QUOTA: Final = 0.01
+
+
+def urgent_bytes(quota_bytes: int) -> int:
+    """Return the size from which a buffer is large. A quota of 0 means none."""
+    if not quota_bytes:
+        return URGENT_BYTES_MAX
+    return min(URGENT_BYTES_MAX, int(URGENT_SHARE_OF_QUOTA * quota_bytes))
