@@ -42,9 +42,17 @@ def is_mounted_by_user(folder: Path) -> bool:
 
 def count_found(base: Path, paths: Sequence[str]) -> int:
     """Count the parts of the relative paths that exist below `base`. A new file counts by its folders."""
-    relative = [Path(path) for path in paths if not os.path.isabs(path)]
-    parts = [part for path in relative for part in (path, *path.parents) if part.name not in ("", "..")]
-    return sum(os.path.exists(base / part) for part in parts)
+    count = 0
+    for path in paths:
+        if os.path.isabs(path):
+            continue
+        found = base
+        for part in Path(path).parts:
+            found /= part
+            if not os.path.exists(found):
+                break  # the value of a put can have thousands of slashes
+            count += part != ".."
+    return count
 
 
 def choose_working_dir(paths: Sequence[str], data_dir: str = "") -> Path:
