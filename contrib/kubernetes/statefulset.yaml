@@ -122,7 +122,11 @@ spec:
                           body = response.read()
                       if response.status == 503 and b"no data" in body:
                           return Answer("", [])
-                      return Answer(response.headers["X-Etcd-Cluster-ID"], [each.get("name") for each in json.loads(body)])
+                      names = [each["name"] for each in json.loads(body) if each.get("name")]
+                      statefulsets = {name.rpartition("-")[0] for name in names}
+                      if names and flags.name.rpartition("-")[0] not in statefulsets:
+                          return None  # DNS has an old address, which a pod of another release has now
+                      return Answer(response.headers["X-Etcd-Cluster-ID"], names)
                   except (OSError, ValueError, http.client.HTTPException):
                       return None
 

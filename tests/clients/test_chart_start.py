@@ -97,3 +97,13 @@ def test_a_first_member_that_lags_or_is_down_stops_no_member_of_its_cluster(scri
         script.check_cluster(data_dir, Namespace(name="etcd-1", initial_cluster=f"etcd-0={down},etcd-2={running}"))
 
     assert "Waiting" not in capsys.readouterr().err
+
+
+def test_another_release_at_the_first_members_old_address_stops_no_member(script, tmp_path):
+    port, data_dir = free_port(), tmp_path / "etcd-1.etcd"
+    flags = Namespace(name="etcd-1", initial_cluster=f"etcd-0=http://127.0.0.1:{port}")
+    start_reference_etcd(tmp_path, name="etcd-1").stop()
+
+    with start_reference_etcd(tmp_path, name="etcd-cart-0", peer_port=port):
+        script.check_cluster(data_dir, flags)
+    script.check_cluster(data_dir, flags)
