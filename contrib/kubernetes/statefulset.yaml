@@ -43,6 +43,7 @@ spec:
             - {name: tmp, mountPath: /tmp}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           command:
             - python
@@ -60,6 +61,7 @@ spec:
               import subprocess
               import sys
               import time
+              from contextlib import suppress
               from pathlib import Path
               from typing import NamedTuple, NoReturn
               from urllib.parse import urlsplit
@@ -68,6 +70,7 @@ spec:
               ASK_SECONDS_MAX = 5
               # DNS caches usually keep a pod's old address for 30 seconds. The wait must end: a quorum needs no particular member.
               WAIT_SECONDS_MAX = 60
+              CHECKED_FILE = "checked-by-pod"
               FLAGS = """name data-dir initial-cluster initial-cluster-state auto-join-password-file
                   peer-cert-file peer-key-file peer-trusted-ca-file"""
 
@@ -148,18 +151,35 @@ spec:
                   return str(json.loads(report)["log"].get("cluster_id", ""))
 
 
+              def record_check(volume: Path) -> None:
+                  if uid := os.environ.get("POD_UID"):
+                      with suppress(OSError):  # a full volume must not stop the member
+                          (volume / CHECKED_FILE).write_text(uid)
+
+
+              def was_checked(volume: Path) -> bool:
+                  """A claim gets old only after its pod is deleted, so a check holds for all restarts of the same pod."""
+                  try:
+                      return (volume / CHECKED_FILE).read_text() == os.environ.get("POD_UID")
+                  except (OSError, ValueError):
+                      return False
+
+
               def check_cluster(data_dir: Path, flags: argparse.Namespace) -> None:
                   """Claims outlive dropped members, and two can be a quorum of the old cluster. The first member is never dropped."""
                   urls = dict(pair.partition("=")[::2] for pair in flags.initial_cluster.split(","))
                   first = flags.name.rpartition("-")[0] + "-0"
-                  if flags.name == first or first not in urls or not has_data(data_dir):
+                  if flags.name == first or first not in urls:
+                      return
+                  if not has_data(data_dir):
+                      record_check(data_dir.parent)
                       return
                   if urls[first].startswith("https:") and not (flags.peer_cert_file and flags.peer_trusted_ca_file):
                       print("Warning: without flags for a peer certificate and CA, the volume is not checked.", file=sys.stderr)
                       return
                   mark = data_dir / "maybe-replaced"  # a planned restore sets it, too
                   others = [url for name, url in urls.items() if name not in (first, flags.name)]
-                  answer = wait_for_first(urls[first], others, flags)
+                  answer = ask(urls[first], flags) if was_checked(data_dir.parent) else wait_for_first(urls[first], others, flags)
                   if answer is None:
                       if mark.exists():
                           refuse(f"another cluster may have replaced that of this volume. Start {first}, which knows", "Old claims")
@@ -170,6 +190,7 @@ spec:
                       text = f"this volume is of another cluster than that of {first}"
                       refuse(f"{text}. If {first} has the right data, delete the claim data-{flags.name} and this pod", "Old claims")
                   mark.unlink(missing_ok=True)
+                  record_check(data_dir.parent)
 
 
               def main() -> None:

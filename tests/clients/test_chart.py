@@ -67,7 +67,9 @@ def test_the_manifests_are_rendered_from_the_chart():
 def test_the_manifests_add_only_the_checks_to_a_cluster_of_the_released_ones():
     objects = read_manifests()
     del objects["StatefulSet/etcd"]["metadata"]["annotations"]
-    del pod_of(objects["StatefulSet/etcd"])["containers"][0]["command"]
+    (member,) = pod_of(objects["StatefulSet/etcd"])["containers"]
+    del member["command"]
+    member["env"].remove({"name": "POD_UID", "valueFrom": {"fieldRef": {"fieldPath": "metadata.uid"}}})
 
     assert objects == read_objects((REPOSITORY / "tests/deploy/statefulset-0.6.yaml").read_text())
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import runpy
 import subprocess
 import sys
@@ -107,3 +108,37 @@ def test_another_release_at_the_first_members_old_address_stops_no_member(script
     with start_reference_etcd(tmp_path, name="etcd-cart-0", peer_port=port):
         script.check_cluster(data_dir, flags)
     script.check_cluster(data_dir, flags)
+
+
+def test_only_a_pod_that_has_passed_the_check_restarts_without_waiting(script, tmp_path, monkeypatch, capsys):
+    def waits(pod):
+        monkeypatch.setenv("POD_UID", pod)
+        script.check_cluster(data_dir, flags)
+        return "Waiting" in capsys.readouterr().err
+
+    script.change(WAIT_SECONDS_MAX=2, time=Namespace(monotonic=itertools.count().__next__, sleep=lambda _: None))
+    port, data_dir = free_port(), tmp_path / "stopped"
+    flags = Namespace(name="etcd-1", initial_cluster=f"etcd-0=http://127.0.0.1:{port}")
+    assert not waits("founder")
+    start_reference_etcd(tmp_path, peer_port=port, data_dir=data_dir).stop()
+    assert not waits("founder")
+    assert waits("")
+    assert waits("later")
+    assert waits("later")  # a wait without an answer is no check
+
+    with start_reference_etcd(tmp_path, name="etcd-0", peer_port=port):
+        assert not waits("later")
+    assert not waits("later")
+
+    (data_dir / "maybe-replaced").touch()
+    with pytest.raises(SystemExit, match="Start etcd-0"):
+        waits("later")
+
+
+def test_a_volume_that_cannot_record_the_check_stops_no_member(script, tmp_path, monkeypatch):
+    monkeypatch.setenv("POD_UID", "founder")
+    (tmp_path / "checked-by-pod").mkdir()
+    flags = Namespace(name="etcd-1", initial_cluster=f"etcd-0=http://127.0.0.1:{free_port()}")
+    script.check_cluster(tmp_path / "etcd", flags)
+    (tmp_path / "etcd/member/wal").mkdir(parents=True)
+    script.check_cluster(tmp_path / "etcd", flags)

@@ -30,6 +30,7 @@ spec:
           {{- include "etcdkit.container" . | nindent 10 }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             {{- if .Values.tlsSecret }}
             - {name: ETCDCTL_ENDPOINTS, value: "https://$(POD).{{ $name }}.$(NAMESPACE).svc:2379"}
