@@ -10,6 +10,7 @@ from argparse import Namespace
 
 import pytest
 
+from tests.certificates import Authority
 from tests.clients.helm import CHART
 from tests.clients.test_chart import PROGRAMS
 from tests.patience import PATIENCE_SECONDS, wait_until
@@ -142,3 +143,21 @@ def test_a_volume_that_cannot_record_the_check_stops_no_member(script, tmp_path,
     script.check_cluster(tmp_path / "etcd", flags)
     (tmp_path / "etcd/member/wal").mkdir(parents=True)
     script.check_cluster(tmp_path / "etcd", flags)
+
+
+@pytest.mark.parametrize("has_two_certificates", [False, True])
+def test_the_check_shows_the_certificate_for_outgoing_connections(tmp_path, has_two_certificates):
+    port, authority = free_port(), Authority(tmp_path, "ca")
+    allowed, trust = authority.issue("peer", common_name="peer"), f"--peer-trusted-ca-file={authority.cert}"
+    shown = allowed.flags("peer-")
+    demands = [*shown, trust, "--peer-client-cert-auth", "--peer-cert-allowed-cn=peer"]
+    if has_two_certificates:
+        shown = authority.issue("server").flags("peer-") + allowed.flags("peer-client-")
+    flags = ["--name=etcd-1", f"--data-dir={tmp_path}/old", f"--initial-cluster=etcd-0=https://127.0.0.1:{port}"]
+    start_reference_etcd(tmp_path, data_dir=tmp_path / "old").stop()
+
+    with start_reference_etcd(tmp_path, name="etcd-0", peer_port=port, peer_scheme="https", flags=demands):
+        command = [sys.executable, CHART / "files/start_member.py", *flags, *shown, trust, "--version"]
+        done = subprocess.run(command, env={"PATH": str(PROGRAMS)}, capture_output=True, text=True, check=False)
+
+    assert "delete the claim data-etcd-1" in done.stderr

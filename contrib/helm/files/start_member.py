@@ -21,7 +21,7 @@ ASK_SECONDS_MAX = 5
 WAIT_SECONDS_MAX = 60
 CHECKED_FILE = "checked-by-pod"
 FLAGS = """name data-dir initial-cluster initial-cluster-state auto-join-password-file
-    peer-cert-file peer-key-file peer-trusted-ca-file"""
+    peer-cert-file peer-key-file peer-client-cert-file peer-client-key-file peer-trusted-ca-file"""
 
 
 class Answer(NamedTuple):
@@ -67,7 +67,8 @@ def ask(url: str, flags: argparse.Namespace) -> Answer | None:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.check_hostname = False  # OpenSSL accepts no wildcard with only one label after it
             context.load_verify_locations(flags.peer_trusted_ca_file)
-            context.load_cert_chain(flags.peer_cert_file, flags.peer_key_file)
+            certificate = flags.peer_client_cert_file or flags.peer_cert_file
+            context.load_cert_chain(certificate, flags.peer_client_key_file or flags.peer_key_file)
             connection = http.client.HTTPSConnection(urlsplit(url).netloc, timeout=ASK_SECONDS_MAX, context=context)
         connection.request("GET", "/members", headers={"Connection": "close"})
         with connection.getresponse() as response:
