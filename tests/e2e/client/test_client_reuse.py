@@ -11,7 +11,8 @@ import pytest
 
 from etcdkit import Client
 from etcdkit.client.rpc import pool
-from etcdkit.client.sync.connections import IDLE_THREADS_MAX
+from etcdkit.client.sync import connections
+from etcdkit.client.sync.connections import IDLE_CLIENTS_MAX, IDLE_THREADS_MAX
 from etcdkit.testing import EtcdServer, Link
 from etcdkit.transport.grpc import dial
 from tests.patience import PATIENCE_SECONDS, wait_until
@@ -74,6 +75,24 @@ def test_a_forgotten_client_closes_them(sockets):
     in_thread(Client(timeout=PATIENCE_SECONDS).get, "a")
     wait_until(lambda: gc.collect() >= 0 and count_open(sockets) == 0)
     assert len(sockets) == 1
+
+
+def test_only_the_latest_clients_keep_them(client, sockets):
+    uncollected = [Client(timeout=PATIENCE_SECONDS) for _ in range(2 * IDLE_CLIENTS_MAX)]
+    for each in uncollected:
+        in_thread(client.get, "a")
+        in_thread(each.get, "a")
+    assert (len(sockets), count_open(sockets)) == (1 + len(uncollected), IDLE_CLIENTS_MAX)
+    for _ in range(3):
+        in_thread(uncollected[0].get, "a")
+    assert len(sockets) == 2 + len(uncollected)
+
+
+def test_after_a_long_pause_they_are_replaced(client, sockets, monkeypatch):
+    in_thread(client.put, "a", "1")
+    monkeypatch.setattr(connections, "UNUSED_SECONDS_MAX", -inf)
+    in_thread(client.put, "a", "2")
+    assert (len(sockets), count_open(sockets)) == (2, 1)
 
 
 def test_what_the_program_may_hold_is_not_passed_on(client):

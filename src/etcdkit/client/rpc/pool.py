@@ -134,11 +134,15 @@ class Pool:
 
     def set_idle(self) -> int:
         """Prepare the connections for another thread. Return how many are open."""
-        connected = [each for each in self._connections if each is not None and each.channel.is_connected]
+        connected = self._connected()
         for connection in connected:
             connection.is_passed_on = True
             connection.channel.close_when_collected()
         return len(connected)
+
+    def unused_seconds(self) -> float:
+        """Return the longest time for which one of its open connections was not used."""
+        return max((time.monotonic() - each._used_at for each in self._connected()), default=0.0)
 
     def close(self) -> None:
         for connection in self._connections:
@@ -162,6 +166,9 @@ class Pool:
     def _check_dialing(self) -> None:
         park_if_inherited()
         self.check_open()
+
+    def _connected(self) -> list[Connection]:
+        return [each for each in self._connections if each is not None and each.channel.is_connected]
 
     def _connection(self, at: int) -> Connection:
         connection = self._connections[at]

@@ -25,6 +25,13 @@ from etcdkit.pb import rpc_pb2 as rpc
 
 # The connections of so many ended threads stay open. Under load, each is taken again at once, so a few are enough.
 IDLE_THREADS_MAX: Final = 8
+# So many clients of a process keep any. A program may make one for each request, and leave it to the garbage collector.
+IDLE_CLIENTS_MAX: Final = 8
+# After so long they are not reused: a firewall may have dropped them all, and each check would then take a second.
+UNUSED_SECONDS_MAX: Final = 30.0
+
+# The idle connections of each client, by identity. The client whose thread has ended last comes last.
+_idle_of_clients: WeakValueDictionary[int, deque[_Clients]] = WeakValueDictionary()
 
 
 class _Lifecycle(Protocol):
@@ -49,6 +56,10 @@ class _Clients:
     def is_reusable(self) -> bool:
         is_closed = self.is_over or self.closings < self._lifecycle.closings
         return not (is_closed or self.is_exposed) and self.pid == os.getpid()
+
+    @property
+    def is_stale(self) -> bool:
+        return any(client.pool.unused_seconds() > UNUSED_SECONDS_MAX for client in self.by_endpoints.values())
 
     def close(self) -> None:
         """Close the connections, from any thread."""
@@ -90,6 +101,16 @@ class _Loan:
             self.clients.thread = None
             if sum(client.pool.set_idle() for client in self.clients.by_endpoints.values()):
                 self._idle.append(self.clients)
+                _limit_idle_clients(self._idle)
+
+
+def _limit_idle_clients(latest: deque[_Clients]) -> None:
+    _idle_of_clients.pop(id(latest), None)
+    _idle_of_clients[id(latest)] = latest
+    for reference in _idle_of_clients.valuerefs()[:-IDLE_CLIENTS_MAX]:
+        if (idle := reference()) is not None:
+            _idle_of_clients.pop(id(idle), None)
+            idle.clear()
 
 
 class _Watcher(OwnWatcher):
@@ -135,7 +156,7 @@ class Connections:
         with suppress(IndexError):  # none is left
             while True:
                 clients = self._idle.pop()
-                if clients.is_reusable and clients.sharers == _current_sharers():
+                if clients.is_reusable and not clients.is_stale and clients.sharers == _current_sharers():
                     clients.thread = threading.get_ident()
                     return clients
         clients = _Clients(self._lifecycle)
