@@ -88,7 +88,7 @@ def _after_fork_in_child() -> None:
     _locks.clear()
     _inherited_workers.update(_workers - {_find_greenlet()})  # a callback that has forked is the child's program
     _workers.clear()
-    descriptors = [sock.fileno() for sock in _sockets if sock.fileno() >= 0]
+    descriptors = [_disown(sock) for sock in _sockets if sock.fileno() >= 0]
     _sockets.clear()
     if descriptors:
         # Replaced, not closed: a greenlet may still wait for the number, which the next file would get.
@@ -96,6 +96,12 @@ def _after_fork_in_child() -> None:
         for descriptor in descriptors:
             os.dup2(unconnected.fileno(), descriptor, inheritable=False)
         unconnected.close()
+
+
+def _disown(sock: socket.socket) -> int:
+    """Return its number. A daemon closes all descriptors, so a later `sock.close()` would hit one of its new files."""
+    is_standard = type(sock).__module__ in ("socket", "ssl")  # with any other, a greenlet may be in a wait
+    return sock.detach() if is_standard else sock.fileno()
 
 
 if hasattr(os, "register_at_fork"):  # not on Windows

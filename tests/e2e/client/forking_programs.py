@@ -131,6 +131,19 @@ def a_child_leaves_the_connections_alone():
             assert changes.read().kv.text == "child" and changes._watcher._stream is stream
 
 
+def a_daemon_keeps_its_files():
+    def child():
+        os.closerange(3, 50)
+        files = [os.open(os.devnull, os.O_WRONLY) for _ in range(3, 50)]
+        client.put("a", "child")
+        client.close()
+        assert all(os.path.samestat(os.fstat(file), os.stat(os.devnull)) for file in files)
+
+    client.get("a")
+    together(lambda: client.get("a"), 1)
+    join(start_child(child))
+
+
 def all_first_readers_wait():
     def child():
         Client(timeout=PATIENCE_SECONDS).put("config/mode", "new")

@@ -20,6 +20,8 @@ tls_env = factories.etcd_env("tls_server")
         ("what_a_dead_parent_held_expires", "gevent", "etcd_env"),
         ("a_waiter_gets_the_lock_only_in_the_parent", "gevent", "etcd_env"),
         ("a_child_leaves_the_connections_alone", "threads", "etcd_env"),
+        ("a_daemon_keeps_its_files", "threads", "etcd_env"),
+        ("a_daemon_keeps_its_files", "threads", "tls_env"),
         ("all_first_readers_wait", "threads", "etcd_env"),
         ("all_first_readers_wait", "gevent", "tls_env"),
         ("only_a_read_resumes_a_mirror", "threads", "etcd_env"),
