@@ -11,7 +11,9 @@ from types import SimpleNamespace
 import pytest
 from cryptography.hazmat.primitives import serialization
 
+from etcdkit import Client
 from etcdkit.admin import AdminError, BackupSettings, save_archives
+from etcdkit.admin.access import ClientAccess
 from etcdkit.admin.archive.folder import archive_name, list_archives
 from etcdkit.admin.archive.lineage import read_histories
 from etcdkit.admin.backup.folder import BackupFolder
@@ -231,6 +233,21 @@ def test_a_program_may_bring_its_own_access(cluster, tmp_path):
     for _ in range(2):
         archives = save_archives(access, tmp_path, BackupSettings(incremental=True))
     assert [archive.is_full for archive in archives] == [True, False]
+
+
+def test_a_backup_needs_no_connection_that_was_idle_during_its_download(cluster, tmp_path):
+    """A firewall or a load balancer may drop such a connection silently."""
+
+    def new_client(endpoints):
+        for idle in clients:
+            idle.interrupt()
+        clients.append(cluster.client())
+        return clients[-1]
+
+    clients = []
+    access = ClientAccess(Client(cluster.endpoints))
+    access.new_client = new_client
+    assert len(save_archives(access, tmp_path)) == 1
 
 
 def test_a_backup_writes_nothing_to_the_cluster(tmp_path):

@@ -206,7 +206,9 @@ class Saver:
                     # limit, and is answered when the member has what the cluster has agreed on.
                     client.kv.get(HEALTH_KEY)
                     refuse_during_alarm(client)
-                    download(access, self.log, endpoint, str(part), access.dial_seconds)
+                download(access, self.log, endpoint, str(part), access.dial_seconds)
+                # A firewall may silently drop a connection that is idle during a long download.
+                with access.new_client([endpoint]) as client:
                     refuse_during_alarm(client)
             except (EtcdError, AdminError) as error:
                 failures.append((endpoint, error))
