@@ -50,6 +50,9 @@ def format_metrics(
 
 def write_metrics(path: Path, text: str) -> None:
     """Replace the file. Raise OSError; then it is removed if possible, because it may tell of an old success."""
+    if path.is_char_device():  # Root could replace /dev/null, for the whole machine.
+        path.write_text(text)
+        return
     try:
         replace_text(path, text, METRICS_MODE)
     except OSError as error:

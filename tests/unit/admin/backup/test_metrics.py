@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import re
 from pathlib import Path
 
 from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
 from etcdkit.admin.backup.folder import replace_text
-from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics
+from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics, write_metrics
 
 
 def values_of(text: str) -> dict[str, float]:
@@ -42,3 +43,9 @@ def test_the_file_is_replaced_as_a_whole(tmp_path: Path) -> None:
     assert (tmp_path / "x.prom").read_text() == "new\n"
     assert [path.name for path in tmp_path.iterdir()] == ["x.prom"]
     assert (tmp_path / "x.prom").stat().st_mode & 0o777 == 0o644
+
+
+def test_a_device_is_not_replaced(tmp_path: Path) -> None:
+    (tmp_path / "null").symlink_to(os.devnull)
+    write_metrics(tmp_path / "null", "text\n")
+    assert (tmp_path / "null").is_char_device()
