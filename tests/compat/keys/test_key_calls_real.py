@@ -2,6 +2,8 @@
 
 import asyncio
 import io
+from concurrent.futures import ThreadPoolExecutor
+from socket import socketpair
 
 import pytest
 from hypothesis import HealthCheck, example, given, settings
@@ -14,7 +16,9 @@ from etcdkit.client.keys import prefix as paging
 from etcdkit.client.rpc import method
 from tests.client_halves import HALVES, block, done, listed
 from tests.compat.keys.content import content, file_of, fill, leases, numbered
+from tests.compat.proxies import running_proxy
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import free_port, reference_binary
 
 # Few letters make shared prefixes likely. These are the borders of ranges, and the neighbours of the separator.
 NAMES = st.lists(st.sampled_from(b"\0\xff\xfe/0"), min_size=1, max_size=5).map(bytes) | st.binary(min_size=1)
@@ -244,3 +248,28 @@ def test_an_export_does_not_wait_behind_a_late_page(client, monkeypatch):
     call, congested = bulk.RpcClient.call, []
     monkeypatch.setattr(bulk.RpcClient, "call", call_through_a_tunnel)
     assert admin.export_keys(client, io.BytesIO()).keys == 30 and congested
+
+
+def test_an_unbuffered_file_gets_the_whole_export(client):
+    fill(client, numbered(5, bytes(100_000)))
+    sender, receiver = socketpair()
+    sender.settimeout(PATIENCE_SECONDS)  # With a timeout, a write takes only what fits.
+    with receiver, receiver.makefile("rb") as incoming, ThreadPoolExecutor(1) as pool:
+        received = pool.submit(incoming.read)
+        with sender, sender.makefile("wb", buffering=0) as outgoing:
+            admin.export_keys(client, outgoing)
+        assert received.result() == exported(client).getvalue()
+
+
+def test_upstreams_proxy_does_not_hide_imported_keys(client, member, tmp_path):
+    address = f"127.0.0.1:{free_port()}"
+    words = ["grpc-proxy", "start", f"--endpoints={member.endpoint}", f"--listen-addr={address}"]
+    words.append(f"--advertise-client-url={address}")
+    with (
+        running_proxy(reference_binary("etcd"), words, tmp_path / "log", ready="started gRPC proxy"),
+        Client(address, timeout=PATIENCE_SECONDS) as proxied,
+    ):
+        assert not proxied.rpc.kv.get(b"a", prefix=True, serializable=True).kvs
+        admin.import_keys(proxied, io.BytesIO(file_of({b"a": b"1"})))
+        for prefix in (False, True):
+            assert proxied.rpc.kv.get(b"a", prefix=prefix, serializable=True).count == 1

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+import io
 import os
 import tempfile
 from collections.abc import Iterator
@@ -51,16 +53,27 @@ def write_export(client: BulkClient, out: BinaryIO, prefix: bytes, revision: int
         for page in read_parts(client.call, reader):
             lines = [export_line(pair, client.namespace) for pair in page]
             lines[-1] = lines[-1].removesuffix(_LINE_END)
-            out.write(b"".join([held_back, *lines]))
+            _write_all(out, b"".join([held_back, *lines]))
             held_back = _LINE_END
             show("exporting", reader.done, reader.total)
-        out.write(held_back)
+        _write_all(out, held_back)
     except EtcdError as error:
-        out.write(held_back + error_line(error.text))
+        _write_all(out, held_back + error_line(error.text))
         raise AdminError(error.text) from error
     finally:
         out.flush()
     return ExportReport(reader.done, reader.revision)
+
+
+def _write_all(out: BinaryIO | io.RawIOBase, data: bytes) -> None:
+    """An unbuffered pipe or socket may take only a part of each write."""
+    if not isinstance(out, io.RawIOBase):
+        out.write(data)
+        return
+    while data:
+        if not (written := out.write(data)):
+            raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
+        data = data[written:]
 
 
 @contextmanager

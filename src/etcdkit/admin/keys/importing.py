@@ -165,8 +165,8 @@ class KeyImport:
         yield batch
 
     def _size_of(self, found: ExportedKey) -> int:
-        """Without `overwrite`, a request has the key also in its condition."""
-        return len(found.key) * (1 if self._overwrite else 2) + len(found.value)
+        """Without `overwrite`, a request has the key also in two conditions."""
+        return len(found.key) * (1 if self._overwrite else 3) + len(found.value)
 
     def _send_fitted(self, send: Callable[[Batch], None], batch: Batch) -> None:
         half = len(batch) // 2

@@ -17,7 +17,9 @@ def import_request(puts: Sequence[rpc.PutRequest], *, overwrite: bool) -> rpc.Tx
     if overwrite:
         return txn_request(success=puts)
     # Each key has a condition of its own, so each is a transaction inside the one that the cluster executes at once.
-    return txn_request(success=[txn_request([compare("version", put.key, "=", 0)], [put]) for put in puts])
+    creations = [txn_request([compare("version", put.key, "=", 0)], [put]) for put in puts]
+    # These always hold. Upstream's gRPC proxy overlooks nested puts, but drops the keys of conditions from its cache.
+    return txn_request([compare("version", put.key, ">", -1) for put in puts], creations)
 
 
 def count_written(answer: rpc.TxnResponse) -> int:
@@ -30,9 +32,10 @@ def count_written(answer: rpc.TxnResponse) -> int:
 def trial_request(puts: Sequence[rpc.PutRequest], *, overwrite: bool) -> rpc.TxnRequest:
     """Return a transaction that is refused like the import, and writes nothing.
 
-    etcd checks the size and the permissions of both branches of a transaction. One without conditions never fails.
+    etcd checks the size and the permissions of both branches of a transaction. An import's conditions always hold.
     """
-    return rpc.TxnRequest(failure=import_request(puts, overwrite=overwrite).success)
+    request = import_request(puts, overwrite=overwrite)
+    return rpc.TxnRequest(compare=request.compare, failure=request.success)
 
 
 def permission_request(keys: Sequence[bytes]) -> rpc.TxnRequest:
