@@ -87,6 +87,37 @@ def test_a_stream_is_opened_again_if_its_new_token_is_refused(endpoint_with_pass
             list(client.maintenance.snapshot())
 
 
+def test_a_new_token_goes_first_to_the_member_that_gave_it(endpoint_with_password, tmp_path_factory):
+    """Two clusters stand for upstream members that have not applied each other's logins yet."""
+    with start_reference_etcd(tmp_path_factory.mktemp("other"), binary=ours_binary("etcd"), flags=CHEAP) as other:
+        with RpcClient([other.endpoint]) as client:
+            enable_authentication(client)
+        endpoints = [endpoint_with_password, other.endpoint]
+        with RpcClient(endpoints, user=b"root", password=b"pw", command_timeout=PATIENCE_SECONDS) as client:
+            assert [client.kv.put(b"k", b"v").header.revision for _ in range(3)] == [2, 3, 4]
+            assert next(iter(client.maintenance.snapshot())).blob
+
+
+def test_a_member_that_refuses_its_own_tokens_is_left(endpoint_with_password, monkeypatch):
+    """Upstream 3.5.1 does so if it has learned from a snapshot that authentication is on."""
+    with RpcClient([endpoint_with_password] * 3, user=b"root", password=b"pw") as client:
+        log_in, prepare = client.authenticate, client._prepare
+
+        def authenticate(timeout):  # as on a new thread, which begins with the first endpoint
+            log_in(timeout)
+            client._login.issuer = 0
+
+        def spoil_token(*arguments, **options):
+            connection, _ = prepare(*arguments, **options)
+            if connection.place == 0:
+                client._login.token = b"unknown.1"
+            return connection, client._login.token
+
+        monkeypatch.setattr(client, "authenticate", authenticate)
+        monkeypatch.setattr(client, "_prepare", spoil_token)
+        assert client.kv.put(b"k", b"v", timeout=PATIENCE_SECONDS).header.revision == 2
+
+
 def enable_authentication(client: RpcClient) -> None:
     client.call(method.USER_ADD, rpc.AuthUserAddRequest(name=b"root", password=b"pw"))
     client.call(method.USER_GRANT_ROLE, rpc.AuthUserGrantRoleRequest(user=b"root", role=b"root"))

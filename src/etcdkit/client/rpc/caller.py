@@ -70,6 +70,7 @@ class Login(Token):
 
     def __init__(self, token: bytes | None, *, can_log_in: bool = True) -> None:
         super().__init__(token, monotonic(), can_log_in=can_log_in)
+        self.issuer: int | None = None  # the place that has answered the last login, if known
 
     def renew(self, client: Caller, deadline: float | None) -> None:
         """Get a token. Raise EtcdError."""
@@ -128,6 +129,7 @@ class Caller:
         self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
         self._login = (login or Login(None)) if user else Login(token, can_log_in=False)
         self._was_connected = False
+        self._refused_by: int | None = None  # the last place that has refused a token
         self._streams: WeakKeyDictionary[BlockingStream, tuple[Connection, bytes]] = WeakKeyDictionary()
         self._add_services()
 
@@ -249,6 +251,8 @@ class Caller:
             self.health.note_failure(connection.place, error)
         if kind is Failure.TIMED_OUT:
             connection.doubt(is_brief=is_brief)
+        if kind is Failure.STALE_TOKEN:
+            self._refused_by = connection.place
 
     def note_cancelled(self, connection: Connection, began_at: float = -inf) -> None:
         """A caller that always cancels first must not stay on a member that hangs."""
@@ -313,6 +317,8 @@ class Caller:
         except CANCELLATION:
             self.note_cancelled(connection, began_at)
             raise
+        if is_login:
+            self._login.issuer = None if answer is None else connection.place
         if answer is None:
             from etcdkit.client.rpc.hedging import HedgedRead
 
@@ -340,6 +346,9 @@ class Caller:
                 pool = self.pool
                 self._login.renew(self, deadline)
                 pool.check_open()
+                # Other upstream members refuse a token until they have applied its login. 3.5.1 may refuse its own.
+                if (issuer := self._login.issuer) is not None and issuer != self._refused_by:
+                    self.health.turn_to(issuer)
             connection = self.connected(deadline, is_call=is_call)
             if (token := self._login.token) is not None:
                 return connection, token

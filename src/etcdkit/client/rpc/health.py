@@ -46,6 +46,10 @@ class Health:
             raise errors.InvalidEndpoint(self._mistake)
         return self._rotation.next(monotonic())
 
+    def turn_to(self, at: int) -> None:
+        """Make this place the next one, unless it is avoided."""
+        self._rotation.turn_to(at)
+
     def order(self, first: int, without: Collection[int] = ()) -> list[int]:
         """Return the places in the order in which they are dialled."""
         return [at for at in self._rotation.order(first, monotonic()) if at not in without]

@@ -58,6 +58,9 @@ class Rotation:
         self._turn = (at + 1) % self._count
         return at
 
+    def turn_to(self, at: int) -> None:
+        self._turn = at
+
     def order(self, first: int, now: float) -> list[int]:
         """Return all places: those that are not avoided in turn from `first`, then the others as they last failed."""
         in_turn = [(first + step) % self._count for step in range(self._count)]
