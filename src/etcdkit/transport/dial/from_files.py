@@ -60,7 +60,6 @@ class FromFiles(Generic[ValueT]):
             if states != self._warned:
                 self._warned = states
                 self._warn(error)
-            if isinstance(error, OSError):
-                return value  # "Too many open files" passes without a change, so the next call tries again.
+            return value  # "Too many open files" passes without a change, so the next call tries again.
         self._last = states, value
         return value

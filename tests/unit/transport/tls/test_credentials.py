@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import resource
 import ssl
 import time
 from dataclasses import replace
@@ -51,6 +52,22 @@ def test_bad_files_leave_the_old_context(settings: TlsSettings) -> None:
         assert credentials.server_context() is first
         assert credentials.server_context() is first
     assert messages == ["failed to create cert"]
+
+
+def test_a_renewal_is_not_lost_while_no_file_can_be_opened(settings, tmp_path):
+    credentials = Credentials(settings, LOG)
+    first = credentials.server_context()
+    Authority(tmp_path, "other").issue("server")
+
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (3, limits[1]))
+    try:
+        meanwhile = credentials.server_context()
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+
+    assert meanwhile is first
+    assert credentials.server_context() is not first
 
 
 def test_an_emptied_or_removed_ca_file_leaves_the_old_context(settings: TlsSettings) -> None:
