@@ -12,6 +12,7 @@ from types import FrameType
 from typing import Final
 
 from benchmarks import catalogue, pictures, report
+from benchmarks.disk import DiskWrites, find_obstacle
 from benchmarks.everyday import Everyday
 from benchmarks.full_size import tables
 from benchmarks.full_size.scenario import KubernetesStore
@@ -30,7 +31,7 @@ from benchmarks.member import (
 )
 from benchmarks.process import BenchError, end_all
 from benchmarks.runner import Run, run_all
-from benchmarks.scenario import FLEET_CLIENTS, Workbench
+from benchmarks.scenario import FLEET_CLIENTS, Scenario, Workbench
 
 ROUNDS_DEFAULT: Final = 5
 DOCUMENT: Final = REPOSITORY / "docs/start/benchmarks.md"
@@ -62,14 +63,13 @@ def main(arguments: list[str]) -> int:
     except (ValueError, BenchError) as error:
         print(error, file=sys.stderr)
         return EXIT_USAGE
-    if not (names or options.write or can_build_go_clients()):
-        print("the everyday load is left out: it needs Go", file=sys.stderr)
-        scenarios = [one for one in scenarios if not isinstance(one, Everyday)]
     try:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=options.dir) as name:
             bench = Workbench(
                 Path(name), quick=options.quick, fleet_clients=options.fleet_clients, storm_factor=options.storm_factor
             )
+            if not (names or options.write):
+                scenarios = leave_out_impossible(bench, scenarios)
             has_v2 = any(scenario in catalogue.V2 for scenario in scenarios)
             about = describe_machine(bench.folder, has_v2=has_v2)
             print("\n".join(about), flush=True)
@@ -87,6 +87,16 @@ def main(arguments: list[str]) -> int:
         write_page(run, about, is_failover=options.only == "failover")
     has_missed = options.check and any(result.reached is False for result in run.results)
     return EXIT_FAILED if has_failed or has_missed else 0
+
+
+def leave_out_impossible(bench: Workbench, scenarios: list[Scenario]) -> list[Scenario]:
+    if not can_build_go_clients():
+        print("the everyday load and the disk writes are left out: they need Go", file=sys.stderr)
+        return [one for one in scenarios if not isinstance(one, Everyday | DiskWrites)]
+    if obstacle := find_obstacle(bench):
+        print(f"the disk writes are left out: {obstacle}", file=sys.stderr)
+        return [one for one in scenarios if not isinstance(one, DiskWrites)]
+    return scenarios
 
 
 def write_page(run: Run, about: list[str], *, is_failover: bool) -> None:

@@ -9,6 +9,7 @@ from typing import Final
 
 from benchmarks import messages
 from benchmarks.cluster import OnCluster
+from benchmarks.disk import DiskWrites
 from benchmarks.distance import Distance
 from benchmarks.everyday import Everyday
 from benchmarks.failover import FAULTS, Failover
@@ -224,6 +225,9 @@ MANY_KEYS: Final = ManyKeys(
     keys=1_000_000,
 )
 
+EVERYDAY: Final = (Everyday(), Everyday(name="everyday-pinned", title="everyday, one core", is_pinned=True))
+DISK: Final = (DiskWrites(is_aged=False), DiskWrites(is_aged=True))
+
 # `--only real`: three rounds take about five minutes.
 REAL: Final[tuple[Scenario, ...]] = (
     Paced(),
@@ -246,6 +250,8 @@ GROUPS: Final = {
         "everyday-cpu",
         "everyday-p50",
         "everyday-rss",
+        "everyday-pinned-cpu",
+        "everyday-pinned-p50",
         "real-paced-cpu",
         "real-paced-p50",
         "real-paced-rss",
@@ -278,7 +284,8 @@ SCENARIOS: Final[tuple[Scenario, ...]] = (
     *PYTHON_CLIENTS,
     MEMORY_AFTER_PUTS,
     MANY_KEYS,
-    Everyday(),
+    *EVERYDAY,
+    *DISK,
     *REAL,
     *FAILOVER,
 )

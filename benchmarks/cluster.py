@@ -87,10 +87,11 @@ def running_cluster(
     size: int = 3,
     delay_seconds: float = 0.0,
     launchers: Sequence[Sequence[str]] = (),
+    volumes: Sequence[Path] = (),
 ) -> Iterator[Cluster]:
     """Start the members without data, and end them afterwards. What they send each other takes `delay_seconds`.
 
-    `launchers` has, for each member, the words before its command.
+    `launchers` has, for each member, the words before its command, and `volumes` another folder for its data.
     """
     peer_ports = own_ports = {name: free_port() for name in NAMES[:size]}
     with ExitStack() as running:
@@ -102,7 +103,8 @@ def running_cluster(
             port = free_port()
             home = folder / name
             home.mkdir()
-            command = member_command(contender, home, name=name, port=port, peer_ports=peer_ports, access=access)
+            volume = volumes[NAMES.index(name)] if volumes else home
+            command = member_command(contender, volume, name=name, port=port, peer_ports=peer_ports, access=access)
             command.append(f"--listen-peer-urls={access.peer_scheme}://127.0.0.1:{own_ports[name]}")
             log = running.enter_context((home / "log").open("ab"))
             process = start_process([*launcher, *command], log=log)

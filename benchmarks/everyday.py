@@ -7,6 +7,7 @@ import os
 import statistics
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -16,27 +17,42 @@ from benchmarks.member import Contender, Member, Program
 from benchmarks.process import BenchError, end_process, memory_of, start_process
 from benchmarks.scenario import Row, Sample, Workbench
 from benchmarks.secured import with_client_certificates
-from benchmarks.turns import TURNS, Turn, running_on, split_cores, take_turns
+from benchmarks.turns import Turn, running_on, split_cores, take_turns
 
-TURN_SECONDS: Final = 1.0
-TURN_UPDATES: Final = 60
+TURN_SECONDS: Final = 5.0
+ROUND_TURNS: Final = 4
+# Longer than a second between two commits of the store, and no multiple of it, so none is due as a count begins.
+COMMIT_WAIT_SECONDS: Final = 1.4
 # Enough to use every connection, and to create most keys.
 WARM_UP_UPDATES: Final = 400
 
+COSTS: Final = (
+    ("cpu", "CPU for an update, all members", "ms"),
+    ("p50", "latency, p50", "ms"),
+    ("rss", "RSS of the largest member", "MiB"),
+)
 
-def cost_row(name: str, title: str, unit: str) -> Row:
-    return Row(name=f"everyday-{name}", title=f"everyday: {title}", unit=unit, target=1.0, lower_is_better=True)
+# Spreads a number of updates over some seconds, and returns their latencies.
+Update = Callable[[int, float], list[float]]
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Everyday:
     """Three members with TLS and client certificates on both ports."""
 
-    rounds_max = 3
-    rows = (
-        cost_row("cpu", "CPU for an update, all members", "ms"),
-        cost_row("p50", "latency, p50", "ms"),
-        cost_row("rss", "RSS of the largest member", "MiB"),
-    )
+    name: str = "everyday"
+    title: str = "everyday"
+    updates_per_second: int = 60
+    # On one core, Go runs its code in one thread, which saves it CPU time.
+    is_pinned: bool = False
+    rounds_max: int = 3
+
+    @property
+    def rows(self) -> tuple[Row, ...]:
+        return tuple(
+            Row(name=f"{self.name}-{name}", title=f"{self.title}: {title}", unit=unit, target=1.0, lower_is_better=True)
+            for name, title, unit in COSTS
+        )
 
     def measure(self, bench: Workbench, contender: Contender) -> dict[str, Sample]:
         return self.measure_together(bench, [contender])[0]
@@ -44,13 +60,16 @@ class Everyday:
     def measure_together(self, bench: Workbench, programs: Sequence[Program]) -> list[dict[str, Sample]]:
         return [
             {name: Sample(value=statistics.mean(values)) for name, values in side.items()}
-            for side in take_turns(bench, self.prepare, programs, bench.count(TURNS))
+            for side in take_turns(bench, self.prepare, programs, bench.count(ROUND_TURNS))
         ]
 
     @contextmanager
     def prepare(self, bench: Workbench, program: Program) -> Iterator[Turn]:
         client = build_client(bench)
-        member_cores, client_cores = split_cores()
+        all_cores = sorted(os.sched_getaffinity(0))
+        member_cores, client_cores = split_cores() if self.is_pinned else (all_cores, all_cores)
+        seconds = bench.seconds(TURN_SECONDS)
+        updates = round(self.updates_per_second * seconds)
         with bench.fresh_folder() as folder, ExitStack() as running:
             with running_on(member_cores):
                 cluster = running.enter_context(running_cluster(program, folder, with_client_certificates(folder)))
@@ -58,16 +77,26 @@ class Everyday:
                 update = running.enter_context(updating(client, cluster.members, folder / "client.log"))
 
             def take_turn() -> dict[str, Sample]:
+                lead_in(bench, update, self.updates_per_second)
                 before = cluster.cpu_seconds()
-                latencies = update(TURN_UPDATES, bench.seconds(TURN_SECONDS))
-                cpu_ms = (cluster.cpu_seconds() - before) / TURN_UPDATES * 1e3
+                latencies = update(updates, seconds)
+                cpu_ms = (cluster.cpu_seconds() - before) / updates * 1e3
                 resident_mib = max(memory_of(member.pid).resident_mib for member in cluster.members)
                 values = (cpu_ms, statistics.median(latencies) * 1e3, resident_mib)
                 return {row.name: Sample(value=value) for row, value in zip(self.rows, values, strict=True)}
 
-            update(bench.count(WARM_UP_UPDATES), bench.seconds(TURN_SECONDS))
+            update(bench.count(WARM_UP_UPDATES), 0)
             yield take_turn
             cluster.check_agreement()
+
+
+def lead_in(bench: Workbench, update: Update, rate: int) -> None:
+    """Run the load before a count begins.
+
+    The last counted updates are committed after the count has ended. In exchange, it includes the commit of these.
+    """
+    seconds = bench.seconds(COMMIT_WAIT_SECONDS)
+    update(max(1, round(rate * seconds)), seconds)
 
 
 def build_client(bench: Workbench) -> Path:
@@ -76,8 +105,7 @@ def build_client(bench: Workbench) -> Path:
 
 
 @contextmanager
-def updating(client: Path, members: Sequence[Member], log_path: Path) -> Iterator[Callable[[int, float], list[float]]]:
-    """Yield a function that spreads a number of updates over some seconds, and returns their latencies."""
+def updating(client: Path, members: Sequence[Member], log_path: Path) -> Iterator[Update]:
     endpoints = ",".join(f"https://{member.address}" for member in members)
     with log_path.open("wb") as log:
         process = start_process([str(client), endpoints, *members[0].access.tls_files], log=log, piped=True)

@@ -48,6 +48,7 @@ class Contender(enum.Enum):
     OURS = "etcdkit"
     ETCD = "etcd"  # targets are relative to this one
     DEBIAN = "3.4.23"
+    ETCD_1S = "etcd, 1 s"  # commits its store once a second; only in the rows of the disk
 
     @property
     def executable(self) -> Path:
@@ -63,7 +64,12 @@ class Contender(enum.Enum):
 
     @property
     def flags(self) -> Sequence[str]:
+        if self is Contender.ETCD_1S:
+            return ("--backend-batch-interval=1s",)
         return shlex.split(os.environ.get(OUR_FLAGS_VARIABLE, "")) if self is Contender.OURS else ()
+
+
+WITH_DEFAULTS: Final = (Contender.OURS, Contender.ETCD, Contender.DEBIAN)
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +101,7 @@ def named_reference() -> Path | None:
 def choose_contenders() -> list[Contender]:
     """Return ours and the references: the one that the user named, or else all that are installed."""
     has_debian = not named_reference() and DEBIAN_ETCD.exists()
-    return [one for one in Contender if has_debian or one is not Contender.DEBIAN]
+    return [one for one in WITH_DEFAULTS if has_debian or one is not Contender.DEBIAN]
 
 
 class Member:

@@ -5,6 +5,7 @@ both members get their load at the same time, on the same core: a change slows b
 their requests per second of CPU time, so it does not show time that a member spends waiting.
 
 That needs a load that keeps a member busy. For the everyday load and for starts, the builds take turns instead.
+Their disk writes are counted at the same time.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from typing import Final
 
 from benchmarks import catalogue
 from benchmarks.__main__ import EXIT_FAILED, EXIT_INTERRUPTED, end_as_by_ctrl_c
+from benchmarks.disk import DiskWrites
 from benchmarks.everyday import Everyday
 from benchmarks.member import OUR_FLAGS_VARIABLE, REFERENCE_VARIABLE, Build, Contender, Program, check_executable
 from benchmarks.process import BenchError, end_all
@@ -35,10 +37,16 @@ from benchmarks.starts import Starts
 from benchmarks.turns import TURNS, running_on, split_cores, take_turns
 
 Requests = H2loadReads | H2loadWrites
+Costs = Everyday | DiskWrites | Starts
 
 SCENARIOS: Final[list[Requests]] = [*catalogue.PUTS, *catalogue.READS, catalogue.TXN]
 ROWS: Final = {each.row.name: each for each in SCENARIOS}
-IN_TURNS: Final[dict[str, Everyday | Starts]] = {"everyday": Everyday(), "real-start": Starts()}
+IN_TURNS: Final[dict[str, Costs]] = {
+    **{each.name: each for each in catalogue.EVERYDAY},
+    "everyday-10": Everyday(title="everyday, 10 updates/s", updates_per_second=10),
+    **{each.name: each for each in catalogue.DISK},
+    "real-start": Starts(),
+}
 ROUNDS: Final = 8
 # A round has this part of the row's requests.
 REQUESTS_DIVISOR: Final = 2
@@ -63,17 +71,22 @@ def measure_round(bench: Workbench, scenario: Requests, order: Sequence[Contende
     return reference / ours
 
 
-def compare_in_turns(bench: Workbench, scenario: Everyday | Starts, programs: Sequence[Program], turns: int) -> None:
+def compare_in_turns(bench: Workbench, scenario: Costs, programs: Sequence[Program], turns: int) -> None:
     """Print each program's mean cost, and its ratio to that of the last program."""
     for program in programs:
         check_executable(program.executable)
-    sides = take_turns(bench, scenario.prepare, programs, turns)
+    if isinstance(scenario, DiskWrites):
+        sides = scenario.measure_rounds(bench, programs, min(turns, scenario.rounds_max))
+    else:
+        sides = take_turns(bench, scenario.prepare, programs, turns)
     for row in scenario.rows:
         print(row.title)
         for program, side in zip(programs, sides, strict=True):
-            ratios = [value / last for value, last in zip(side[row.name], sides[-1][row.name], strict=True)]
+            pairs = list(zip(side[row.name], sides[-1][row.name], strict=True))
+            # An idle member may write nothing.
+            ratio = summarize([value / last for value, last in pairs]) if all(map(all, pairs)) else "no ratio"
             command = shlex.join([str(program.executable), *program.flags])
-            print(f"{statistics.mean(side[row.name]):9.2f} {row.unit:3}  {summarize(ratios)}  {command}", flush=True)
+            print(f"{statistics.mean(side[row.name]):9.2f} {row.unit:3}  {ratio}  {command}", flush=True)
 
 
 def summarize(ratios: Sequence[float]) -> str:
@@ -89,11 +102,16 @@ def build(text: str) -> Build:
 
 
 def parse(arguments: list[str]) -> argparse.Namespace:
-    names, in_turns = [*ROWS, *IN_TURNS], " and ".join(IN_TURNS)
+    names, in_turns = [*ROWS, *IN_TURNS], ", ".join(IN_TURNS)
     about = f"Our rate / the reference's. For {in_turns}: each build's cost / the last one's."
     parser = argparse.ArgumentParser(prog="python -m benchmarks.paired", description=about)
     parser.add_argument("rows", nargs="+", choices=names, metavar="ROW", help=", ".join(names))
-    parser.add_argument("--rounds", type=int, metavar="N", help=f"at least 2; default {ROUNDS}, or {TURNS} turns")
+    parser.add_argument(
+        "--rounds",
+        type=int,
+        metavar="N",
+        help=f"at least 2; default {ROUNDS}, or {TURNS} turns; at most 3 for the disk",
+    )
     parser.add_argument(
         "--builds", nargs="+", type=build, metavar="'PATH FLAGS'", help="instead of ours and the reference"
     )

@@ -9,6 +9,7 @@ from typing import Final
 
 from benchmarks.capacity import FACTOR_MIN
 from benchmarks.catalogue import GROUPS, matches
+from benchmarks.disk import SIDES
 from benchmarks.member import Contender
 from benchmarks.runner import Result, Run
 
@@ -33,6 +34,10 @@ def table(run: Run) -> list[list[str]]:
         cells[0] += [f"etcd {Contender.DEBIAN.value}", "ours/best"]
         for line, result in zip(cells[1:], run.results, strict=True):
             line += [median_and_range(result, Contender.DEBIAN), format_figure(result.ratio_to_best)]
+    if any(result.samples[Contender.ETCD_1S] for result in run.results):
+        cells[0].append(Contender.ETCD_1S.value)
+        for line, result in zip(cells[1:], run.results, strict=True):
+            line.append(median_and_range(result, Contender.ETCD_1S))
     if any(result.failed(Contender.OURS) is not None for result in run.results):
         cells[0].append("failed ours / etcd")
         for line, result in zip(cells[1:], run.results, strict=True):
@@ -178,7 +183,7 @@ def documents(run: Run, about: list[str]) -> list[str]:
         "light": light,
         "busy": f"{busy}\n\n{cores_table(run)}",
     }
-    return [_between_marks(name, "--write", text) for name, text in parts.items()]
+    return [between_marks(name, "--write", text) for name, text in parts.items()]
 
 
 def failover_document(run: Run) -> str:
@@ -192,10 +197,24 @@ def failover_document(run: Run) -> str:
     for result in run.results:
         ours, theirs = (median_and_range(result, one) for one in (Contender.OURS, Contender.ETCD))
         lines.append(f"| {result.row.title} | {ours} | {theirs} | {result.ratio:.3f} | {_failed(result)} |")
-    return _between_marks("failover", '"--write --only failover"', "\n".join(lines))
+    return between_marks("failover", '"--write --only failover"', "\n".join(lines))
 
 
-def _between_marks(name: str, arguments: str, text: str) -> str:
+def disk_table(run: Run) -> str:
+    lines = [
+        "| load | unit | ours | etcd | etcd, 1 s | ours/etcd | ours/etcd, 1 s |",
+        "| --- | --- | ---: | ---: | ---: | ---: | ---: |",
+    ]
+    for result in run.results:
+        ours, *others = (result.median(one) or 0.0 for one in SIDES)
+        cells = [result.row.title.partition(": ")[2], result.row.unit]
+        cells += [median_and_range(result, one) for one in SIDES]
+        cells += [format_figure(ours / other if other else None) for other in others]
+        lines.append(f"| {' | '.join(cells)} |")
+    return "\n".join(lines)
+
+
+def between_marks(name: str, arguments: str, text: str) -> str:
     return f"<!-- begin of {name}: `make bench ARGS={arguments}` -->\n\n{text}\n\n<!-- end of {name} -->"
 
 

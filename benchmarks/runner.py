@@ -14,11 +14,12 @@ from typing import TypeVar
 
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
 from benchmarks.catalogue import FAILOVER, REAL
+from benchmarks.disk import SIDES, DiskWrites
 from benchmarks.everyday import Everyday
 from benchmarks.full_size.scenario import KubernetesStore
 from benchmarks.growth import Growth
 from benchmarks.machine import read_cpu_ticks
-from benchmarks.member import Contender, choose_contenders
+from benchmarks.member import WITH_DEFAULTS, Contender, choose_contenders
 from benchmarks.pauses import LoopPauses
 from benchmarks.process import BenchError
 from benchmarks.python_clients import PythonCalls
@@ -71,7 +72,7 @@ class Result:
     @property
     def ratio_to_best(self) -> float | None:
         """Our result divided by the better one of both references."""
-        ours, first, second = (self.median(one) for one in Contender)
+        ours, first, second = (self.median(one) for one in WITH_DEFAULTS)
         if ours is None or not first or not second:
             return None
         return ours / (min(first, second) if self.row.lower_is_better else max(first, second))
@@ -133,8 +134,14 @@ def run_all(bench: Workbench, scenarios: list[Scenario], rounds: int, only: Cont
 def _run_rounds(
     bench: Workbench, scenario: Scenario, results: list[Result], rounds: int, only: Contender | None
 ) -> None:
-    say(", ".join(row.title for row in scenario.rows))
+    say(", ".join(dict.fromkeys(row.title for row in scenario.rows)))
     contenders = [one for one in _contenders_of(scenario) if only in (None, one)]
+    if isinstance(scenario, DiskWrites):
+        sides = _measure(partial(scenario.measure_rounds, bench, contenders, rounds), "side by side", results)
+        for contender, side in zip(contenders, sides, strict=True):
+            for result in results:
+                result.samples[contender] = [Sample(value=value) for value in side[result.row.name]]
+        return
     for number in range(1, rounds + 1):
         for contender, samples in _measure_round(bench, scenario, contenders, results):
             for result in results:
@@ -148,6 +155,8 @@ def _run_rounds(
 def _contenders_of(scenario: Scenario) -> list[Contender]:
     if isinstance(scenario, LoopPauses | Growth):  # they look for long turns, and etcd has no event loop
         return [Contender.OURS]
+    if isinstance(scenario, DiskWrites):
+        return list(SIDES)
     if isinstance(scenario, PythonCalls):  # those rows compare two client libraries, not servers
         return [Contender.OURS, Contender.ETCD]
     if scenario in (*REAL, *FAILOVER, *STORMS) or isinstance(scenario, KubernetesStore | Everyday):

@@ -10,7 +10,7 @@ from typing import Final
 from benchmarks.member import Program
 from benchmarks.scenario import Sample, Workbench
 
-TURNS: Final = 30
+TURNS: Final = 10
 
 # Measures once, and returns the results by the names of their rows.
 Turn = Callable[[], dict[str, Sample]]

@@ -79,9 +79,9 @@ def load(channel: BlockingChannel, pods: int) -> int:
     keys += [event_key(number) for number in range(2 * pods)]
     rng.shuffle(keys)
     heartbeats = [b"/registry/leases/kube-node-lease/node"] * (SINGLE_WRITES - len(recent))
-    revision = 1 + _send(channel, _transactions(keys, PUTS_PER_TXN, rng))
-    revision += _send(channel, _transactions(heartbeats, 1, rng))
-    _send(channel, _transactions(recent, 1, rng))
+    revision = 1 + send_transactions(channel, _transactions(keys, PUTS_PER_TXN, rng))
+    revision += send_transactions(channel, _transactions(heartbeats, 1, rng))
+    send_transactions(channel, _transactions(recent, 1, rng))
     return revision
 
 
@@ -95,14 +95,14 @@ def _transactions(keys: list[bytes], puts: int, rng: random.Random) -> Iterator[
         yield request.SerializeToString()
 
 
-def _send(channel: BlockingChannel, transactions: Iterable[bytes]) -> int:
+def send_transactions(channel: BlockingChannel, transactions: Iterable[bytes], in_flight: int = CALLS_IN_FLIGHT) -> int:
     """Return how many transactions were sent. All have succeeded."""
     calls: deque[BlockingCall] = deque()
     count = 0
     for message in transactions:
         calls.append(channel.begin(messages.TXN_PATH, message, time.monotonic() + CALL_SECONDS_MAX, ()))
         count += 1
-        if len(calls) == CALLS_IN_FLIGHT:
+        if len(calls) == in_flight:
             _wait_success(calls.popleft())
     for call in calls:
         _wait_success(call)
