@@ -6,6 +6,7 @@ Scenarios, which `catalogue` lists:
 
     real        the load of real clusters: quiet TLS connections, a slow pace, large values
     everyday    a few dozen updates a second from Go's client
+    disk        what that load writes to a block device, which `volumes` provides
     distance    5 ms between the members, through a relay
     requests    h2load, or our own client if each request needs another key
     secured     over TLS, and with a user's token
@@ -33,7 +34,7 @@ Shared:
     member, process, children, machine      start and measure the servers
     clients, go_clients, h2load, capacity   the load clients, each in its own process, and their own limit
     messages, access, relay, turns          requests, credentials, delays, and servers that take turns
-    charts, pictures                        SVG for the manual
+    charts, panels, pictures, manual        SVG and tables for the manual
 
 How to read the results, and what they do not show: docs/start/benchmarks.md.
 """

@@ -11,7 +11,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
-from benchmarks import catalogue, pictures, report
+from benchmarks import catalogue, manual, report
 from benchmarks.disk import DiskWrites, find_obstacle
 from benchmarks.everyday import Everyday
 from benchmarks.full_size import tables
@@ -25,7 +25,6 @@ from benchmarks.member import (
     DEBIAN_ETCD,
     OUR_FLAGS_VARIABLE,
     REFERENCE_VARIABLE,
-    REPOSITORY,
     Contender,
     choose_contenders,
 )
@@ -34,9 +33,6 @@ from benchmarks.runner import Run, run_all
 from benchmarks.scenario import FLEET_CLIENTS, Scenario, Workbench
 
 ROUNDS_DEFAULT: Final = 5
-DOCUMENT: Final = REPOSITORY / "docs/start/benchmarks.md"
-RESULTS: Final = REPOSITORY / "docs/reference/benchmark-results.md"
-CHART: Final = REPOSITORY / "docs/benchmarks/headline.svg"
 SERVERS: Final = {"ours": Contender.OURS, "etcd": Contender.ETCD}
 EXIT_FAILED: Final = 1
 EXIT_USAGE: Final = 2
@@ -84,7 +80,7 @@ def main(arguments: list[str]) -> int:
     show_stores(run, [one for one in scenarios if isinstance(one, KubernetesStore)])
     has_failed = any(result.failure for result in run.results)
     if options.write and not has_failed:
-        write_page(run, about, is_failover=options.only == "failover")
+        manual.publish(run, about, options.only)
     has_missed = options.check and any(result.reached is False for result in run.results)
     return EXIT_FAILED if has_failed or has_missed else 0
 
@@ -97,15 +93,6 @@ def leave_out_impossible(bench: Workbench, scenarios: list[Scenario]) -> list[Sc
         print(f"the disk writes are left out: {obstacle}", file=sys.stderr)
         return [one for one in scenarios if not isinstance(one, DiskWrites)]
     return scenarios
-
-
-def write_page(run: Run, about: list[str], *, is_failover: bool) -> None:
-    if is_failover:
-        report.write_document(RESULTS, report.failover_document(run))
-        return
-    for part in report.documents(run, about):
-        report.write_document(DOCUMENT, part)
-    CHART.write_text(pictures.draw(run))
 
 
 def parse(arguments: list[str]) -> argparse.Namespace:
@@ -124,7 +111,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--check", action="store_true", help="exit with 1 also if a row misses its target")
     parser.add_argument("--quick", action="store_true", help="one round of a fiftieth: shows that it works, no more")
     parser.add_argument(
-        "--write", action="store_true", help="measure the rows of docs/start/benchmarks.md, and put them there"
+        "--write", action="store_true", help="put the results into the manual; also with --only failover, disk or full"
     )
     parser.add_argument(
         "--reference", metavar="PATH", help="the `etcd` to compare with; default: 3.7.4 if built, else 3.5.1"
@@ -145,9 +132,11 @@ def positive(text: str) -> int:
 
 def check_can_write(options: argparse.Namespace) -> None:
     """Raise ValueError if only a part is measured: the document must be one complete run."""
-    if options.write and (options.quick or options.our_flags or options.server or options.only not in ("", "failover")):
+    if options.write and (
+        options.quick or options.our_flags or options.server or options.only not in ("", *manual.PARTS)
+    ):
         raise ValueError(
-            "--write wants all rows of the page, or --only failover; without --quick, --server, --our-flags"
+            "--write wants all rows, or --only failover, disk or full; without --quick, --server, --our-flags"
         )
 
 

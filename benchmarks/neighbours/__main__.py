@@ -14,6 +14,7 @@ from typing import Final
 
 from benchmarks.go_clients import build_go_client
 from benchmarks.member import REFERENCE_VARIABLE, REPOSITORY, Contender
+from benchmarks.neighbours.records import append_record
 from benchmarks.neighbours.row_run import RowRun, RowVerdict
 from benchmarks.neighbours.rows import ROWS, select
 from benchmarks.process import BenchError, end_all
@@ -32,6 +33,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--seconds", type=int, default=8, help="of load in each row; default 8")
     parser.add_argument("--half-core", action="store_true", help="limit each member to half a core")
     parser.add_argument("--logs", type=Path, default=BUILD, help="where to keep the logs of failed rows")
+    parser.add_argument("--record", type=Path, metavar="FILE", help="append the results, for neighbours.chart")
     options = parser.parse_args(arguments)
     if options.seconds < 1:
         parser.error("--seconds must be at least 1")
@@ -59,7 +61,8 @@ def run_table(options: argparse.Namespace) -> bool:
         if not limit.is_enforced:
             raise BenchError("cannot enforce a memory limit: that needs root, and a writable memory cgroup")
     cores = " and half a core" if options.half_core else ""
-    print(f"{Contender.ETCD.executable}: three members with {LIMIT_MIB} MiB{cores} each, {options.seconds} s of load")
+    conditions = f"three members with {LIMIT_MIB} MiB{cores} each, {options.seconds} s of load"
+    print(f"{Contender.ETCD.executable}: {conditions}")
     program = build_go_client("neighbours/*.go", BUILD / "clients")
     options.logs.mkdir(parents=True, exist_ok=True)
     kept, passed = Path(tempfile.mkdtemp(prefix="logs-", dir=options.logs)), 0
@@ -72,6 +75,8 @@ def run_table(options: argparse.Namespace) -> bool:
             row = RowRun(program, folder=Path(folder), logs=logs, seconds=options.seconds, half_core=options.half_core)
             verdict = row.run(ROWS[name])
         print(format_row(name, verdict, time.monotonic() - began), flush=True)
+        if options.record:
+            append_record(options.record, name, conditions, verdict)
         if not verdict.faults:
             shutil.rmtree(logs)
             passed += 1

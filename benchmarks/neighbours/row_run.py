@@ -33,6 +33,7 @@ PREPARE_SECONDS_MAX: Final = 300.0
 # Beyond the row's own length.
 FINISH_SECONDS_MAX: Final = 45.0
 POLL_SECONDS: Final = 0.05
+OUT_OF_MEMORY: Final = "ran out of memory"
 PASSWORD: Final = "neighbours"
 # By default, upstream keeps thousands of entries in memory, and would be killed while a large store is written.
 SHORT_LOG: Final = ("--snapshot-count=50", "--snapshot-catchup-entries=50")
@@ -206,7 +207,7 @@ class RowRun:
 
     def _deaths(self) -> list[str]:
         return [
-            f"{name} ran out of memory" if limit.kills else f"{name} exited with {process.returncode}"
+            f"{name} {OUT_OF_MEMORY}" if limit.kills else f"{name} exited with {process.returncode}"
             for name, (process, limit) in self._servers.items()
             if process.poll() is not None or limit.kills
         ]
