@@ -9,6 +9,7 @@ from etcdkit.base.memory_limit import default_budget_bytes
 from etcdkit.base.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
 from etcdkit.storage.backend.cache import VERSION_BYTES_MAX
 from etcdkit.transport.flow.reserve import Reserve
+from tools import draw_memory_plan
 
 MIB = 1 << 20
 DOCS = Path(__file__).parents[3] / "docs"
@@ -45,6 +46,10 @@ def test_the_key_index_takes_from_the_reserve_what_does_not_fit_beside_it(limit_
     reserve = Reserve(MemoryPlan(128 * MIB, limit_bytes=limit_bytes))
     reserve.index_bytes, reserve.follower_bytes = 40 * MIB, 10 * MIB
     assert reserve.shortfall_bytes == expected_mib * MIB
+
+
+def test_the_picture_in_the_manual_is_current():
+    assert draw_memory_plan.PICTURE.read_text() == draw_memory_plan.draw(), "run `python -m tools.draw_memory_plan`"
 
 
 def test_the_manual_has_the_sum_of_all_parts():
