@@ -107,10 +107,10 @@ class CountedCluster:
         self._volumes = [running.enter_context(counted_volume(folder / f"volume-{name}")) for name in NAMES[:3]]
         starting = running_cluster(program, folder, with_client_certificates(folder), volumes=self._volumes)
         self._members = running.enter_context(starting).members
-        if is_aged:
-            self._age()
         self._update = running.enter_context(updating(build_client(bench), self._members, folder / "client.log"))
         self._update(bench.count(WARM_UP_UPDATES), 0)
+        if is_aged:
+            self._age()
 
     def count_updates(self, rate: int) -> Written:
         """Return what a member writes in a second."""
