@@ -47,6 +47,7 @@ class Exported(NamedTuple):
     needed: Behavior  # the oldest etcd that starts on it
     of_cluster: Behavior
     guards: list[str]  # of self-repair, which upstream ignores
+    has_uncommitted: bool  # by the log's commit index, which can lag behind the acknowledged writes
 
 
 def export_data_dir(source: DataDir, target: Path) -> Exported:
@@ -79,7 +80,8 @@ def _export(plan: Plan, target: DataDir) -> Exported:
     entries = _copy_log(plan.facts.data_dir.wal, target.wal, plan.facts.log.start)
     logged = [version for kind, version in find_versions(entries) if kind == CLUSTER_VERSION_SET]
     versions = [behavior_of(version) for version in (v2store.find_value(VERSION_PATH) or "", stored, *logged)]
-    return Exported(max(versions, key=lambda each: parse_version(each.version)), versions[-1], guards)
+    needed = max(versions, key=lambda each: parse_version(each.version))
+    return Exported(needed, versions[-1], guards, plan.facts.log.hard_state.commit < plan.facts.log.last_index)
 
 
 def _copy_log(source: Path, target: Path, start: WalSnapshot) -> StoredEntries:

@@ -20,6 +20,10 @@ NOT_READY: Final = (
     "The cluster has come down to {version}, but this member stopped before it was ready for that. "
     "For etcd {version}, start the member once more on {source}, stop it, and export again."
 )
+UNCOMMITTED: Final = (
+    "Warning: do not start upstream on this export with --force-new-cluster: it can drop the last acknowledged writes. "
+    "If you need that flag, use it with etcdkit first, and export again. A start without it is safe.\n"
+)
 
 
 def run(session: OfflineSession) -> None:
@@ -31,5 +35,7 @@ def run(session: OfflineSession) -> None:
     print(DONE.format(source=source, target=target, version=exported.needed.name))
     for guard in exported.guards:
         print_error(f"Warning: {guard}. Upstream etcd does not check that: replace this member instead.\n")
+    if exported.has_uncommitted:
+        print_error(UNCOMMITTED)
     if exported.needed != exported.of_cluster:
         print(NOT_READY.format(source=source, version=exported.of_cluster.name))

@@ -8,6 +8,10 @@ import pytest
 
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.main import run
+from etcdkit.client.rpc import method
+from etcdkit.pb.rpc_pb2 import PutRequest
+from tests.ours import ours_binary
+from tests.reference_cluster import start_reference_cluster
 from tests.unit.cli.etcdutl.member_files import write_member
 
 
@@ -15,6 +19,19 @@ def test_it_says_how_to_go_on(tmp_path: Path, capsys: pytest.CaptureFixture[str]
     write_member(tmp_path / "data")
     assert run(["export-data-dir", str(tmp_path / "new"), f"--data-dir={tmp_path / 'data'}"]) == 0
     assert f"Start etcd 3.5 with --data-dir={tmp_path / 'new'}" in capsys.readouterr().out
+
+
+def test_it_warns_while_the_log_lacks_the_commit_of_an_acknowledged_write(tmp_path, capsys):
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, cluster.client() as client:
+        [member] = cluster.members
+        client.call(method.KV_PUT, PutRequest(key=b"last"))
+        member.kill()
+        assert run(["export-data-dir", str(tmp_path / "killed"), f"--data-dir={member.data_dir}"]) == 0
+        assert "--force-new-cluster" in capsys.readouterr().err
+        member.restart(flags=["--force-new-cluster"])
+        member.stop()
+        assert run(["export-data-dir", str(tmp_path / "stopped"), f"--data-dir={member.data_dir}"]) == 0
+        assert not capsys.readouterr().err
 
 
 def test_a_damaged_log_names_the_command_that_helps(tmp_path: Path) -> None:
