@@ -19,6 +19,8 @@ BATCH_INTERVAL_SECONDS_DEFAULT: Final = 1.0
 URGENT_SECONDS: Final = 0.1
 URGENT_BUCKETS: Final = tuple(bucket for bucket in buckets.ALL if bucket not in (buckets.KEY, buckets.LEASE))
 URGENT_BYTES_MAX: Final = 1 << 20
+# Revisions are appended, but each lease can change another page. A commit of thousands looks like a slow disk.
+LEASE_CHANGE_BYTES: Final = 4096
 # `dbSize` can only estimate what a buffer adds to the file. This limits the error in the check of a small quota.
 URGENT_SHARE_OF_QUOTA: Final = 0.01
 

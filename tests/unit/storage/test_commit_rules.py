@@ -54,6 +54,21 @@ def test_a_large_buffer_is_urgent_and_a_full_one_does_not_wait(backend, size, ex
     assert milliseconds_until_commit(backend) == 1000
 
 
+@pytest.mark.parametrize(
+    ("bucket", "count", "expected"), [(buckets.LEASE, 200, 1000), (buckets.LEASE, 256, 100), (buckets.KEY, 2000, 1000)]
+)
+def test_many_changed_leases_make_a_buffer_large(backend, bucket, count, expected):
+    keys = [encode_revision(2, number) for number in range(count)]
+    for key in keys:
+        backend.put(bucket, key, b"value")
+    assert milliseconds_until_commit(backend) == expected
+    for key in keys:
+        backend.delete(bucket, key)
+    assert milliseconds_until_commit(backend) == expected
+    backend.put(buckets.LEASE, b"later", b"value")
+    assert milliseconds_until_commit(backend) == 1000
+
+
 @pytest.mark.parametrize("interval_ms", [10, 100, 500, 5000])
 def test_the_interval_is_the_longest_wait(tmp_path, interval_ms):
     with closing(Backend.open(tmp_path, batch_interval_seconds=interval_ms / 1000)) as backend:

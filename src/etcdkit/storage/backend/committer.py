@@ -23,7 +23,8 @@ from etcdkit.storage.backend.layers import Layers
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.worker import Worker
-from etcdkit.storage.commit_rules import URGENT_BUCKETS, URGENT_SECONDS
+from etcdkit.storage.commit_rules import LEASE_CHANGE_BYTES, URGENT_BUCKETS, URGENT_SECONDS
+from etcdkit.storage.schema import buckets
 
 # If a commit is in flight and the live buffer has this size, apply must pause: this limits the memory.
 CONGESTED_BYTES: Final = WRITE_BUFFER_BYTES_MAX
@@ -122,7 +123,8 @@ class Committer:
 
     def _is_urgent(self) -> bool:
         layers = self._layers
-        return layers.live_bytes >= self._urgent_bytes or any(layers.has_changes(bucket) for bucket in URGENT_BUCKETS)
+        cost_bytes = layers.live_bytes + LEASE_CHANGE_BYTES * layers.count_changes(buckets.LEASE)
+        return cost_bytes >= self._urgent_bytes or any(layers.count_changes(bucket) for bucket in URGENT_BUCKETS)
 
     def _begin_commit(self) -> None:
         self.is_map_waiting = not self._layers.grow_map()

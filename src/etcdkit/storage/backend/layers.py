@@ -277,9 +277,9 @@ class Layers:
         """Whether there is anything to freeze."""
         return self.live_ops > 0 or self._index != self._frozen_index
 
-    def has_changes(self, bucket: Bucket) -> bool:
-        """Return whether the live buffer has a put or a deletion for this bucket."""
-        return bool(self._live[bucket])
+    def count_changes(self, bucket: Bucket) -> int:
+        """Return how many keys of this bucket have a put or a deletion in the live buffer."""
+        return len(self._live[bucket])
 
     def freeze(self, worker: Worker) -> Commit:
         """Freeze the live buffer together with its consistent index, and begin its commit."""
