@@ -6,6 +6,7 @@ alert on its age finds every kind of failure, also a process that has ended or h
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Sequence
 from contextlib import suppress
@@ -53,6 +54,9 @@ def write_metrics(path: Path, text: str) -> None:
     if path.is_char_device():  # Root could replace /dev/null, for the whole machine.
         path.write_text(text)
         return
+    if descriptor := _find_own_output(path):
+        os.write(descriptor, text.encode())
+        return
     try:
         replace_text(path, text, METRICS_MODE)
     except OSError as error:
@@ -65,6 +69,15 @@ def write_metrics(path: Path, text: str) -> None:
             with suppress(OSError):
                 path.unlink()
             raise error from None
+
+
+def _find_own_output(path: Path) -> int | None:
+    """Return the descriptor behind a link such as /dev/stdout. It can be a pipe, a socket or a log file."""
+    for descriptor in (1, 2):
+        with suppress(OSError):
+            if path.is_symlink() and os.path.samestat(path.stat(), os.fstat(descriptor)):
+                return descriptor
+    return None
 
 
 def read_count(path: Path, name: str) -> int | None:

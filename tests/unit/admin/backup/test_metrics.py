@@ -6,6 +6,8 @@ import os
 import re
 from pathlib import Path
 
+import pytest
+
 from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
 from etcdkit.admin.backup.folder import replace_text
@@ -49,3 +51,13 @@ def test_a_device_is_not_replaced(tmp_path: Path) -> None:
     (tmp_path / "null").symlink_to(os.devnull)
     write_metrics(tmp_path / "null", "text\n")
     assert (tmp_path / "null").is_char_device()
+
+
+def test_a_link_to_redirected_output_is_not_replaced(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    for descriptor in (1, 2):
+        link = tmp_path / str(descriptor)
+        link.symlink_to(f"/dev/fd/{descriptor}")
+        os.write(descriptor, b"log\n")
+        write_metrics(link, f"{descriptor}\n")
+        assert link.is_symlink()
+    assert capfd.readouterr() == ("log\n1\n", "log\n2\n")
