@@ -41,8 +41,8 @@ build:                ## compile the hot modules, for a member about twice as fa
 unit: dev             ## the unit tests that start no members or clusters: a minute on two cores
 	.venv/bin/python $(PYTEST) tests/tidy $(UNIT_TESTS) $(ARGS)
 
-test: dev             ## every package, the comparison with upstream, crashes, the simulator: 6 minutes on two cores
-	ETCDKIT_MUST_HAVE="$$(tools/clients.sh quick)" .venv/bin/python $(PYTEST) --part=quick $(ARGS)
+test: dev             ## every package, the comparison with upstream, crashes, the simulator: 2 minutes on two cores
+	ETCDKIT_MUST_HAVE="$$(tools/clients.sh quick)" .venv/bin/python $(PYTEST) --numprocesses=3 --part=quick --no-loadscope-reorder $(ARGS)
 
 check: dev            ## style, types, import layers, generated code
 	.venv/bin/ruff check .

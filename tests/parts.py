@@ -4,7 +4,7 @@ Rules
   * The rest is the section [test-rest]. Every other test is quick, so a new test runs in `make test`.
   * `unit` also leaves out the section [test]. It keeps a listed file that the command line names.
   * The rest also takes the tests that the last quick run skipped, because more programs are set up for it.
-  * Files of the rest start in the order of slow.txt, so that no long file is left for the end.
+  * Listed files start first, in the order of slow.txt, so that no long file is left for the end.
   * Without `--part`, pytest runs what it is given.
 """
 
@@ -37,7 +37,7 @@ def read_slow(root: Path) -> dict[str, list[str]]:
 
 def covers(entry: str, test: str) -> bool:
     """Return whether `entry`, a folder, file, function or single case, includes the test or path `test`."""
-    return test == entry or test.startswith((f"{entry}/", f"{entry}::", f"{entry}["))
+    return test.startswith(entry) and (test == entry or test.startswith(("/", "::", "["), len(entry)))
 
 
 class Part:
@@ -52,7 +52,7 @@ class Part:
             self._listed = [entry for entry in self._listed + slow["test"] if entry not in config.args]
         if self._is_rest:
             self._listed += config.cache.get(SKIPPED, [])
-        self._files = [entry.partition("::")[0] for entry in self._listed]
+        self._files = [entry.partition("::")[0] for entry in (self._listed if self._is_rest else slow["test"])]
         self._skipped = []
         self._seconds = Counter()  # by file
 
@@ -70,10 +70,10 @@ class Part:
             is_listed = any(covers(entry, item.nodeid) for entry in self._listed)
             (chosen if is_listed == self._is_rest else others).append(item)
         self._config.hook.pytest_deselected(items=others)
-        items[:] = sorted(chosen, key=self._place_of_file) if self._is_rest else chosen
+        items[:] = sorted(chosen, key=self._place_of_file)
 
     def _place_of_file(self, item: pytest.Item) -> int:
-        return next(place for place, file in enumerate(self._files) if covers(file, item.nodeid))
+        return next((place for place, file in enumerate(self._files) if covers(file, item.nodeid)), len(self._files))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.skipped:

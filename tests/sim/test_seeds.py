@@ -36,6 +36,13 @@ def test_no_seed_finds_a_fault() -> None:
         assert counts[kind] > SEEDS / 10, (kind, counts)
 
 
+@pytest.mark.parametrize("seed", range(SEEDS, SEEDS + 5))
+def test_a_few_further_seeds_find_no_fault(seed):
+    """The part that is short enough for `make test`."""
+    outcome = run_seed(seed)
+    assert not outcome.fault, describe_failure(outcome)
+
+
 def test_a_seed_is_the_same_run_in_every_process() -> None:
     printed = []
     for hash_seed in ("1", "2"):

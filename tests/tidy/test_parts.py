@@ -43,7 +43,7 @@ def test_the_rest_runs_what_is_listed_and_what_was_skipped(tmp_path: Path) -> No
         printed = subprocess.check_output(command, cwd=tmp_path, env={"PATH": os.defpath} | variables, text=True)
         return re.findall(r"^PASSED .*::test_(.*)", printed, re.MULTILINE)
 
-    assert passed("--part=quick", "--numprocesses=1") == ["slow_not", "b"]
+    assert passed("--part=quick", "--numprocesses=1") == ["b", "slow_not"]
     assert passed("--part=unit", HAS_GO="1") == ["slow_not", "go"]
     assert passed("--part=rest", HAS_GO="1") == ["z", "slow[1]", "slow[2]", "go"]
 
