@@ -98,3 +98,18 @@ def test_a_cluster_goes_back_member_by_member(tmp_path: Path) -> None:
         write(running[0], seed=9, count=20)
         states = [look(server) for server in running]
         assert all(state.hash_kv == states[0].hash_kv and state.kvs == states[0].kvs for state in states)
+
+
+def test_a_forced_start_of_upstream_keeps_the_last_write_of_a_killed_single_member(tmp_path):
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
+        [member] = cluster.members
+        member.restart(flags=["--backend-batch-interval=1h"])
+        cluster.ctl("defrag")  # commits what the start has left in the buffer
+        cluster.ctl("put", "last", "acknowledged")
+        member.kill()
+        command = [ours_binary("etcdutl"), "export-data-dir", tmp_path / "export", f"--data-dir={member.data_dir}"]
+        exported = subprocess.run(command, capture_output=True, check=True)
+        member.data_dir = tmp_path / "export"
+        member.restart(binary=reference_binary("etcd"), flags=["--force-new-cluster"])
+        assert "acknowledged" in cluster.ctl("get", "last")
+        assert not exported.stderr

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import os
 import shutil
+from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
 
@@ -77,21 +78,26 @@ def _export(plan: Plan, target: DataDir) -> Exported:
     files.sync_directory(os.fspath(target.snap))
     if guards := describe_guards(plan.facts):
         target.record.save(plan.facts.repair.record)
-    entries = _copy_log(plan.facts.data_dir.wal, target.wal, plan.facts.log.start)
+    log = plan.facts.log
+    # Upstream's --force-new-cluster drops the entries after the commit index. A single member has committed them all.
+    commit_index = log.last_index if log.find_member_ids() == {log.member_id} else log.hard_state.commit
+    entries = _copy_log(plan.facts.data_dir.wal, target.wal, log.start, commit_index)
     logged = [version for kind, version in find_versions(entries) if kind == CLUSTER_VERSION_SET]
     versions = [behavior_of(version) for version in (v2store.find_value(VERSION_PATH) or "", stored, *logged)]
     needed = max(versions, key=lambda each: parse_version(each.version))
-    return Exported(needed, versions[-1], guards, plan.facts.log.hard_state.commit < plan.facts.log.last_index)
+    return Exported(needed, versions[-1], guards, commit_index < log.last_index)
 
 
-def _copy_log(source: Path, target: Path, start: WalSnapshot) -> StoredEntries:
+def _copy_log(source: Path, target: Path, start: WalSnapshot, commit_index: int) -> StoredEntries:
     """Copy the segments after `start`, and repair the end of the copy as a member's start does. Return the entries."""
     temporary = target.with_name(target.name + ".copy")
     files.make_directory(os.fspath(temporary))
     for name in select_segments(os.fspath(source), list_segments(os.fspath(source)), start.index):
         shutil.copyfile(source / name.file_name(), temporary / name.file_name())
     wal, contents = Wal.open(os.fspath(temporary), start)
-    wal.close()
+    with closing(wal):
+        if not contents.hard_state.is_empty() and (batch := wal.encode_commit(commit_index)) is not None:
+            wal.persist(batch)
     for broken in temporary.glob("*.broken"):
         broken.unlink()
     for path in temporary.iterdir():

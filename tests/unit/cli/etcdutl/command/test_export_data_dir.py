@@ -22,10 +22,14 @@ def test_it_says_how_to_go_on(tmp_path: Path, capsys: pytest.CaptureFixture[str]
 
 
 def test_it_warns_while_the_log_lacks_the_commit_of_an_acknowledged_write(tmp_path, capsys):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, cluster.client() as client:
-        [member] = cluster.members
+    with (
+        start_reference_cluster(tmp_path, 2, binaries=[ours_binary("etcd")] * 2) as cluster,
+        cluster.client() as client,
+    ):
+        member, other = cluster.members
         client.call(method.KV_PUT, PutRequest(key=b"last"))
         member.kill()
+        other.kill()
         assert run(["export-data-dir", str(tmp_path / "killed"), f"--data-dir={member.data_dir}"]) == 0
         assert "--force-new-cluster" in capsys.readouterr().err
         member.restart(flags=["--force-new-cluster"])
