@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
 import pytest
 
-from etcdkit import Client, EtcdError
+from etcdkit import AsyncClient, Client, EtcdError
 from etcdkit.client.core.attempts import TOKENS_MAX
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.client.rpc.client import Login
@@ -97,10 +98,19 @@ def test_a_new_token_goes_first_to_the_member_that_gave_it(endpoint_with_passwor
             assert [client.kv.put(b"k", b"v").header.revision for _ in range(3)] == [2, 3, 4]
             assert next(iter(client.maintenance.snapshot())).blob
 
+        async def put_with_expired_tokens():  # here the member that has refused a token gets the next login
+            async with AsyncClient(endpoints, user="root", password="pw", timeout=PATIENCE_SECONDS) as client:
+                for _ in range(5):
+                    await client.put("k", "v")
+                    client._login.token = b"expired.1"
 
-def test_a_member_that_refuses_its_own_tokens_is_left(endpoint_with_password, monkeypatch):
+        asyncio.run(put_with_expired_tokens())
+
+
+@pytest.mark.parametrize("members", [2, 3])
+def test_a_member_that_refuses_its_own_tokens_is_left(endpoint_with_password, monkeypatch, members):
     """Upstream 3.5.1 does so if it has learned from a snapshot that authentication is on."""
-    with RpcClient([endpoint_with_password] * 3, user=b"root", password=b"pw") as client:
+    with RpcClient([endpoint_with_password] * members, user=b"root", password=b"pw") as client:
         log_in, prepare = client.authenticate, client._prepare
 
         def authenticate(timeout):  # as on a new thread, which begins with the first endpoint

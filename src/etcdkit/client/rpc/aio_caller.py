@@ -128,7 +128,7 @@ class AsyncCaller:
         self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
         self._login = (login or AsyncLogin(None)) if user else AsyncLogin(token, can_log_in=False)
         self._was_connected = False
-        self._refused_by: int | None = None  # the last place that has refused a token
+        self._refused_by: int | None = None  # the place of the last refusal, if it had given that token itself
         self._streams: WeakKeyDictionary[ClientStream, tuple[AsyncConnection, bytes]] = WeakKeyDictionary()
         self._add_services()
 
@@ -262,7 +262,7 @@ class AsyncCaller:
         if kind is Failure.TIMED_OUT:
             connection.doubt(is_brief=is_brief)
         if kind is Failure.STALE_TOKEN:
-            self._refused_by = connection.place
+            self._refused_by = connection.place if connection.place == self._login.issuer else None
 
     def note_cancelled(self, connection: AsyncConnection, began_at: float = -inf) -> None:
         """A caller that always cancels first must not stay on a member that hangs."""
@@ -363,8 +363,8 @@ class AsyncCaller:
                 await self._login.renew(self, deadline)
                 pool.check_open()
                 # Other upstream members refuse a token until they have applied its login. 3.5.1 may refuse its own.
-                if (issuer := self._login.issuer) is not None and issuer != self._refused_by:
-                    self.health.turn_to(issuer)
+                if (issuer := self._login.issuer) is not None:
+                    self.health.turn_to(issuer + 1 if issuer == self._refused_by else issuer)
             connection = await self.connected(deadline, is_call=is_call)
             if (token := self._login.token) is not None:
                 return connection, token

@@ -129,7 +129,7 @@ class Caller:
         self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
         self._login = (login or Login(None)) if user else Login(token, can_log_in=False)
         self._was_connected = False
-        self._refused_by: int | None = None  # the last place that has refused a token
+        self._refused_by: int | None = None  # the place of the last refusal, if it had given that token itself
         self._streams: WeakKeyDictionary[BlockingStream, tuple[Connection, bytes]] = WeakKeyDictionary()
         self._add_services()
 
@@ -252,7 +252,7 @@ class Caller:
         if kind is Failure.TIMED_OUT:
             connection.doubt(is_brief=is_brief)
         if kind is Failure.STALE_TOKEN:
-            self._refused_by = connection.place
+            self._refused_by = connection.place if connection.place == self._login.issuer else None
 
     def note_cancelled(self, connection: Connection, began_at: float = -inf) -> None:
         """A caller that always cancels first must not stay on a member that hangs."""
@@ -347,8 +347,8 @@ class Caller:
                 self._login.renew(self, deadline)
                 pool.check_open()
                 # Other upstream members refuse a token until they have applied its login. 3.5.1 may refuse its own.
-                if (issuer := self._login.issuer) is not None and issuer != self._refused_by:
-                    self.health.turn_to(issuer)
+                if (issuer := self._login.issuer) is not None:
+                    self.health.turn_to(issuer + 1 if issuer == self._refused_by else issuer)
             connection = self.connected(deadline, is_call=is_call)
             if (token := self._login.token) is not None:
                 return connection, token

@@ -59,7 +59,7 @@ class Rotation:
         return at
 
     def turn_to(self, at: int) -> None:
-        self._turn = at
+        self._turn = at % self._count
 
     def order(self, first: int, now: float) -> list[int]:
         """Return all places: those that are not avoided in turn from `first`, then the others as they last failed."""
