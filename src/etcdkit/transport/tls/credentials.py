@@ -42,7 +42,7 @@ from etcdkit.transport.dial.context import (
     trust,
     without_added_cas,
 )
-from etcdkit.transport.dial.from_files import FromFiles, find_file_state
+from etcdkit.transport.dial.from_files import FileState, FromFiles, find_file_state
 from etcdkit.transport.dial.from_files import TlsFilesError as TlsFilesError
 from etcdkit.transport.dial.names import Certificate, common_name, is_name_valid
 from etcdkit.transport.tls.ciphers import DEFAULT_SUITES, openssl_names
@@ -70,6 +70,7 @@ class Credentials:
         self._alpn = list(alpn)
         self._log = log
         self._has_seen_odd_usage = False
+        self._skipped: dict[str, FileState | None] = {}  # By path, the state at the last warning.
         self.revoked = RevocationList(settings.crl_file, log) if settings.crl_file else None
         served = (settings.cert_file, settings.key_file)
         shown = (settings.client_cert_file or settings.cert_file, settings.client_key_file or settings.key_file)
@@ -77,8 +78,8 @@ class Credentials:
         def warn(error: Exception) -> None:
             log_warn(log, "failed to create cert", error=str(error))
 
-        self._server_pair = FromFiles(served, functools.partial(read_key_pair, *served, log), warn)
-        self._client_pair = FromFiles(shown, functools.partial(read_key_pair, *shown, log), warn)
+        self._server_pair = FromFiles(served, functools.partial(read_key_pair, *served, self._warn_of_skipped), warn)
+        self._client_pair = FromFiles(shown, functools.partial(read_key_pair, *shown, self._warn_of_skipped), warn)
         self._authorities: FromFiles[PemFile] = FromFiles((settings.trusted_ca_file,), self._read_authorities, warn)
         self._server: ServerContext | LenientContext | None = None
         self._server_parts: tuple[object, ...] = ()  # What it was built from.
@@ -178,10 +179,16 @@ class Credentials:
         return self._authorities.get() if self.settings.trusted_ca_file else None
 
     def _read_authorities(self) -> PemFile:
-        file = read_authorities(self.settings.trusted_ca_file, self._log)
+        file = read_authorities(self.settings.trusted_ca_file, self._warn_of_skipped)
         if self._authorities.value is not None and not read_certificates(file.content):
             raise TlsFilesError(f"{file.path} has no certificate; the CAs that it had stay trusted")
         return file
+
+    def _warn_of_skipped(self, path: str) -> None:
+        """Warn once for each change: files that are not usable are read again at each handshake."""
+        if (state := find_file_state(path)) != self._skipped.get(path):
+            self._skipped[path] = state
+            log_warn(self._log, "skipped a PEM block that is incomplete or not valid base64", path=path)
 
     # -- creation
 

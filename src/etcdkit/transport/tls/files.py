@@ -1,15 +1,15 @@
 """Certificate, key and CA files: read once, and checked by loading them.
 
-Errors begin with Go's text, if Go has one, and name the file.
+Errors begin with Go's text, if Go has one, and name the file. `on_skipped` gets the path of a file that has a damaged
+block beside intact ones.
 """
 
 from __future__ import annotations
 
-import logging
 import ssl
+from collections.abc import Callable
 from dataclasses import dataclass
 
-from etcdkit.base.log import log_warn
 from etcdkit.base.pem import PEM_BYTES_MAX, PemFile, read_blocks
 from etcdkit.transport.dial.context import load_key_pair, trust
 from etcdkit.transport.dial.from_files import TlsFilesError
@@ -23,11 +23,11 @@ class KeyPair:
     key: PemFile
 
 
-def read_key_pair(cert_file: str, key_file: str, log: logging.Logger) -> KeyPair:
+def read_key_pair(cert_file: str, key_file: str, on_skipped: Callable[[str], None]) -> KeyPair:
     """Return a pair that can be loaded. Raise TlsFilesError."""
     if not cert_file or not key_file:
         raise TlsFilesError(f"KeyFile and CertFile must both be present[key: {key_file}, cert: {cert_file}]")
-    pair = KeyPair(cert=_read_pem(cert_file, log), key=_read_pem(key_file, log))
+    pair = KeyPair(cert=_read_pem(cert_file, on_skipped), key=_read_pem(key_file, on_skipped))
     for file, kind, label in ((pair.cert, "certificate", b"CERTIFICATE-"), (pair.key, "key", b"PRIVATE KEY-")):
         if not file.content:
             raise TlsFilesError(f"tls: failed to find any PEM data in {kind} input ({file.path})")
@@ -43,9 +43,9 @@ def read_key_pair(cert_file: str, key_file: str, log: logging.Logger) -> KeyPair
     return pair
 
 
-def read_authorities(path: str, log: logging.Logger) -> PemFile:
+def read_authorities(path: str, on_skipped: Callable[[str], None]) -> PemFile:
     """Return a CA file that can be loaded. Raise TlsFilesError. As in etcd, a file without certificates is valid."""
-    file = _read_pem(path, log)
+    file = _read_pem(path, on_skipped)
     try:
         trust(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), file)
     except OSError as error:
@@ -55,7 +55,7 @@ def read_authorities(path: str, log: logging.Logger) -> PemFile:
     return file
 
 
-def _read_pem(path: str, log: logging.Logger) -> PemFile:
+def _read_pem(path: str, on_skipped: Callable[[str], None]) -> PemFile:
     try:
         with open(path, "rb") as file:
             content = file.read(PEM_BYTES_MAX + 1)
@@ -68,7 +68,7 @@ def _read_pem(path: str, log: logging.Logger) -> PemFile:
     if blocks and not intact:
         raise TlsFilesError(f"tls: the PEM data is incomplete or not valid base64 ({path})")
     if len(intact) < len(blocks):
-        log_warn(log, "skipped a PEM block that is incomplete or not valid base64", path=path)
+        on_skipped(path)
     return PemFile(path, b"".join(intact))
 
 

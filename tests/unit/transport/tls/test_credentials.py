@@ -143,6 +143,23 @@ def test_a_damaged_authority_is_skipped_with_a_warning(settings: TlsSettings) ->
     assert messages == ["skipped a PEM block that is incomplete or not valid base64"]
 
 
+@pytest.mark.parametrize("name", ["cert_file", "key_file", "trusted_ca_file"])
+def test_a_truncated_block_of_an_unusable_file_is_logged_once_for_each_change(settings, tmp_path, name):
+    path = Path(getattr(settings, name))
+    good = path.read_text()
+    with kept_log() as (log, messages):
+        credentials = Credentials(settings, log)
+        first = credentials.server_context()
+        for length in (100, 120):
+            path.write_text("-----BEGIN EC PARAMETERS-----\nQUJD\n-----END EC PARAMETERS-----\n" + good[:length])
+            assert all(credentials.server_context() is first for _ in range(3))
+
+        Authority(tmp_path, "ca").issue("server")
+
+        assert credentials.server_context() is not first
+    assert messages == ["skipped a PEM block that is incomplete or not valid base64", "failed to create cert"] * 2
+
+
 def test_an_authority_file_without_any_trusts_nobody(settings: TlsSettings, tmp_path: Path) -> None:
     junk = tmp_path / "junk"
     junk.write_text("junk")
