@@ -70,7 +70,9 @@ class Worker:
         if error is None:
             return result
         if isinstance(error, (lmdb.Error, OSError)):
-            raise StorageError(f"backend: {error}") from error
+            failure = StorageError(f"backend: {error}")
+            failure.__cause__ = error  # The backend recognizes corruption by it, and mypyc ignores `raise ... from`.
+            raise failure
         raise error
 
     def close(self) -> None:

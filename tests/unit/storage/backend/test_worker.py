@@ -36,8 +36,9 @@ def test_errors_come_out_where_the_result_would(error: Exception, expected: type
     worker = Worker()
     worker.submit(fail)
     worker.wait()
-    with pytest.raises(expected):
+    with pytest.raises(expected) as raised:
         worker.take_result()
+    assert error in (raised.value, raised.value.__cause__)
     worker.submit(lambda: "goes on")
     worker.wait()
     assert worker.take_result() == "goes on"
