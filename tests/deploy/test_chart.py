@@ -17,7 +17,8 @@ from tests.e2e.page_blocks import shell_blocks
 from tests.patience import wait_until
 from tests.reference import REPOSITORY
 
-V2 = ("exec", "etcd-0", "--", "env", "ETCDCTL_API=2", "etcdctl", "--timeout=1m", "--total-timeout=1m")
+# A sync would turn to the advertised name, for which DNS can still have the address of a replaced pod.
+V2 = ("exec", "etcd-0", "--", "env", "ETCDCTL_API=2", "etcdctl", "--no-sync", "--timeout=1m", "--total-timeout=1m")
 
 
 @pytest.fixture(scope="module")
