@@ -28,6 +28,7 @@ def read_figures(pages, label):
         ("linearizable reads a second", "three members, range of one key", 1),
         ("memory with a million keys", "memory with 1 M keys", 1),
         ("under light load", "everyday: CPU for an update", 1),
+        ("all members on one core", "everyday, one core: CPU", 1),
         ("[under Kubernetes]", "objects: CPU of all members", 1),
         ("mean latency", "objects: mean request", 1),
     ],
