@@ -323,7 +323,7 @@ class BlockingChannel:
             sock.close()
 
     def close_when_collected(self) -> None:
-        """Avoid a ResourceWarning if nobody closes the present connection."""
+        """Avoid a ResourceWarning if this connection is garbage collected while it is open."""
         sock = self._sock
         if sock is not None and not sys.is_finalizing():
             if self._finalizer is not None:
