@@ -41,10 +41,16 @@ def pytest_configure(config: pytest.Config) -> None:
         stop_passing_on_ignored(number)
 
 
-def pytest_collection_finish() -> None:
-    """The collected tests stay until the end, so the garbage collector need not visit them again."""
-    gc.collect()
-    gc.freeze()
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """The collected tests stay until the end, so the garbage collector need not visit them more than once."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.collect()
+        gc.freeze()
+        gc.enable()
 
 
 @pytest.hookimpl(tryfirst=True)
