@@ -12,7 +12,8 @@ NUMBER = re.compile(r"\d[\d,]*(?:\.\d+)?")
 def read_figures(pages, label):
     """Return the first number in each of the two cells after this label: ours, and upstream's if it has one."""
     lines = [line for page in pages for line in (REPOSITORY / page).read_text().splitlines()]
-    rows = [line.split("|")[1:] for line in lines if line.startswith("|")]
+    # The table of disk writes has its unit in a column of its own.
+    rows = [line.replace(" | kB/s |", ", kB/s |").split("|")[1:] for line in lines if line.startswith("|")]
     (row,) = [row for row in rows if label in row[0]]
     return [found[0].replace(",", "") for cell in row[1:3] if (found := NUMBER.search(cell))]
 
@@ -21,16 +22,12 @@ def read_figures(pages, label):
     ("readme_row", "benchmark_row", "scale"),
     [
         ("[Failover]", "3 members, leader killed", 0.001),
-        ("[Self-repair]", "repairs its corrupt store", 1),
-        ("[Defragmentation", "defragmentation, s", 1),
-        ("Follower reads", "get at a follower", 1),
-        ("puts of 256 bytes", "put 256 B, one key, 100x10", 1),
-        ("linearizable reads a second", "three members, range of one key", 1),
-        ("memory with a million keys", "memory with 1 M keys", 1),
-        ("under light load", "everyday: CPU for an update", 1),
-        ("all members on one core", "everyday, one core: CPU", 1),
-        ("[under Kubernetes]", "objects: CPU of all members", 1),
-        ("mean latency", "objects: mean request", 1),
+        ("[Defragmentation]", "longest update during any step", 0.001),
+        ("[Disk writes]", "small store, 60 updates/s, kB/s", 1),
+        ("[Under Kubernetes]", "those updates: mean request", 1),
+        ("A new member", "a new member catches up", 1),
+        ("Memory under light load", "everyday: RSS", 1),
+        ("CPU time of a start", "CPU of a start", 1),
     ],
 )
 def test_the_readme_rounds_the_figures_of_the_benchmarks(readme_row, benchmark_row, scale):
