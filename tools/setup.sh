@@ -98,8 +98,8 @@ install_libraries() {
   if compgen -G '.venv/lib/*/site-packages/etcdpy-*.dist-info' >/dev/null; then
     pip uninstall -y etcdpy
   fi
-  # Not pip's build: it begins from nothing each time.
-  ETCDKIT_NO_EXTENSIONS=1 pip install --editable ".$extra"
+  # Not pip's build: it begins from nothing each time. No bytecode either: most modules are never imported.
+  ETCDKIT_NO_EXTENSIONS=1 pip install --no-compile --editable ".$extra"
   mark_done "$want" "$libraries"
 }
 # Beside the build, which needs none of them. A build that fails waits for it, too.
