@@ -99,7 +99,7 @@ install_libraries() {
     pip uninstall -y etcdpy
   fi
   # Not pip's build: it begins from nothing each time. No bytecode either: most modules are never imported.
-  ETCDKIT_NO_EXTENSIONS=1 pip install --no-compile --editable ".$extra"
+  ETCDKIT_NO_EXTENSIONS=1 pip install --editable ".$extra" --no-compile
   mark_done "$want" "$libraries"
 }
 # Beside the build, which needs none of them. A build that fails waits for it, too.
