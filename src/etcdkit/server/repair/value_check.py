@@ -3,6 +3,9 @@
 A record that the entries in the log made must have the key and the value of one of their puts. These are all records if
 the log reaches back to an empty database. Otherwise they are those after a put that is followed by exactly as many
 revisions as entries that may write (see `log_alignment`).
+
+A record from before the log can fit that count by chance, if a request in the log repeats its key and value. So a put
+counts only if all later puts fit, too.
 """
 
 from __future__ import annotations
@@ -63,6 +66,8 @@ def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool
     if is_from_nothing and puts.after_index == 0 and puts.after_revision <= 1 and not log.faults:
         state.compared_after = 1
     unknown: list[Suspect] = []
+    aligned: list[int] = []
+    misaligned: list[int] = []
 
     def take(bucket: Bucket, record: bytes, stored: bytes) -> None:
         if bucket != buckets.KEY or not stored or is_tombstone(record):
@@ -72,12 +77,20 @@ def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool
             return
         kv = KeyValue.FromString(stored)
         digest = digest_of(kv.key, kv.value)
-        if puts.revisions.get(digest) == revision:
-            state.compared_after = min(state.compared_after, revision - 1)
-        elif digest not in puts.revisions and kv.key not in puts.keys_without_value:
+        expected = puts.revisions.get(digest)
+        if expected == revision:
+            aligned.append(revision)
+        elif kv.key in puts.keys_without_value:
+            return
+        elif expected is None:
             unknown.append(Suspect(kv.key, revision, digest, _DIFFERS))
+        elif expected:
+            misaligned.append(revision)
 
     state.read(take)
+    last_misaligned = max(misaligned, default=0)
+    if trusted := [revision for revision in aligned if revision > last_misaligned]:
+        state.compared_after = min(state.compared_after, min(trusted) - 1)
     named = {suspect.revision for suspect in state.suspects}
     state.suspects += [each for each in unknown if each.revision > state.compared_after and each.revision not in named]
 

@@ -161,3 +161,16 @@ def test_zeros_in_a_value_are_named_unless_the_log_has_them_too(tmp_path):
     assert look(tmp_path)[1].uncertain == [
         "the value of 'blob5' at revision 6 has zeros where a lost sector would leave them"
     ]
+
+
+def refused_repeat(index, *, of):
+    """The put of an earlier entry, in a branch that does not run: a repeated Lock call, or a second create."""
+    txn = pb.TxnRequest()
+    txn.failure.add().request_put.CopyFrom(pb.PutRequest(key=b"key%d" % of, value=b"<%d>" % of * 100))
+    return entry(index, txn=txn)
+
+
+def test_a_repeated_put_does_not_make_older_values_suspect(tmp_path):
+    """Counted from the end, the repeated put has the revision of the first one, which is before the log."""
+    write_member(tmp_path, refused_repeat(START + 1, of=START - 1), failed_swap(20), open_store=open_without_checksums)
+    assert not look(tmp_path)[1].uncertain
