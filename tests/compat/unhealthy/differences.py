@@ -38,6 +38,13 @@ DIFFERENCES = (
         states="restarted_.*",
     ),
     Difference(
+        "A removed member exits with 0. So does upstream, unless it first notices its own listener's end.",
+        ours="end: 0",
+        upstream="end: 1",
+        questions="exit status",
+        states="removed_and_restarted",
+    ),
+    Difference(
         "A snapshot brings its term along. Upstream keeps the old one until it applies the next entry.",
         ours=r".*events=.* raft_term=new.*",
         upstream=r".*events=.* raft_term=old.*",
