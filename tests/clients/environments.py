@@ -41,7 +41,8 @@ def python_with_client(name: str) -> str:
 def python_environment(name: str, *requirements: str) -> Path:
     """Return the folder of a virtual environment that holds `requirements`; its programs are in bin/."""
     folder = FOLDER / name
-    with _making(name, [sys.version, *requirements]) as wanted:
+    # Its scripts contain their path, so a checkout that has moved needs a new one.
+    with _making(name, [sys.version, str(folder), *requirements]) as wanted:
         if wanted:
             shutil.rmtree(folder, ignore_errors=True)
             _run([sys.executable, "-m", "venv", "--without-pip", str(folder)])
