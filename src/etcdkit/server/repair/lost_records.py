@@ -2,7 +2,7 @@
 
 The database keeps old revisions, but no old users, alarms or leases. So a replay of a part of the log cannot tell which
 requests were refused. It is used only where none was (`log_alignment`), and only if it also gives the intact records
-around the gap, byte for byte. No intact record is changed.
+around the gap, byte for byte, and the stored checksums of the lost ones. No intact record is changed.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from etcdkit.server.repair.log_replay import OfflineApplier, find_v3_request, pu
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.checksums.blocks import checksum_of
 from etcdkit.storage.backend.salvage.walk import Gap
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision
@@ -51,6 +52,9 @@ def refill(backend: Backend, gap: Gap, log: LogRemains, alignment: LogAlignment,
         shutil.rmtree(scratch, ignore_errors=True)
     intact = dict(backend.scan(buckets.KEY, *bounds))
     if any(made.get(record) != stored for record, stored in intact.items()):
+        return None
+    # Refused repeats of older requests can give the same neighbours, but another value in the gap.
+    if not {checksum_of(*item) for item in made.items()}.issuperset(gap.checksums):
         return None
     lost = [record for record in made if record not in intact and gap.covers(buckets.KEY, record)]
     for record in lost:

@@ -5,7 +5,7 @@ the log reaches back to an empty database. Otherwise they are those after a put 
 revisions as entries that may write (see `log_alignment`).
 
 A record from before the log can fit that count by chance, if a request in the log repeats its key and value. So a put
-counts only if all later puts fit, too.
+counts only if all later puts fit, too. Even that is no proof, so it does not outweigh a record's checksum.
 """
 
 from __future__ import annotations
@@ -63,7 +63,8 @@ def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool
         return
     state.suspects = [each for each in state.suspects if each.digest not in puts.revisions]
     # More revisions than entries that may write show a restore, even if the log has no sign of it.
-    if is_from_nothing and puts.after_index == 0 and puts.after_revision <= 1 and not log.faults:
+    is_complete = is_from_nothing and puts.after_index == 0 and puts.after_revision <= 1 and not log.faults
+    if is_complete:
         state.compared_after = 1
     unknown: list[Suspect] = []
     aligned: list[int] = []
@@ -91,6 +92,8 @@ def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool
     last_misaligned = max(misaligned, default=0)
     if trusted := [revision for revision in aligned if revision > last_misaligned]:
         state.compared_after = min(state.compared_after, min(trusted) - 1)
+    if not is_complete and buckets.KEY not in state.unverified:
+        unknown = [each for each in unknown if each.revision <= state.trusted_after]
     named = {suspect.revision for suspect in state.suspects}
     state.suspects += [each for each in unknown if each.revision > state.compared_after and each.revision not in named]
 

@@ -174,3 +174,29 @@ def test_a_repeated_put_does_not_make_older_values_suspect(tmp_path):
     """Counted from the end, the repeated put has the revision of the first one, which is before the log."""
     write_member(tmp_path, refused_repeat(START + 1, of=START - 1), failed_swap(20), open_store=open_without_checksums)
     assert not look(tmp_path)[1].uncertain
+
+
+def seed_twice():
+    """A program creates its keys before the log begins. Its second run changes nothing, but has one new value."""
+    for index in range(1, 2 * START + 1):
+        number = index % START
+        key, value = b"seed%d" % number, b"refused" if index == START + 5 else b"<%d>" % number * 100
+        txn = pb.TxnRequest()
+        txn.compare.add(key=key, target=pb.Compare.CREATE, create_revision=0)
+        txn.success.add().request_put.CopyFrom(pb.PutRequest(key=key, value=value))
+        yield entry(index, txn=txn)
+
+
+def test_repeated_requests_do_not_outweigh_a_checksum(tmp_path):
+    write_member(tmp_path, *seed_twice(), unstored=[failed_swap(101), put(102)])
+    records, rescued = look(tmp_path)
+    assert not rescued.uncertain and not rescued.missing
+    assert any(b"<102>" in stored for stored in records.values())
+
+
+def test_a_refused_value_does_not_replace_a_lost_one(tmp_path):
+    whole = write_member(tmp_path, *seed_twice())
+    change_in_place(tmp_path / "member/snap/db", b"<5><", b"<5>!")
+    records, rescued = look(tmp_path)
+    assert records == {key: value for key, value in whole.items() if b"<5>" not in value}
+    assert "among them 'seed5'" in rescued.missing[0]

@@ -21,6 +21,7 @@ from etcdkit.storage.backend.checksums.blocks import (
     checksum_of,
     decode_block,
     decode_totals,
+    split_checksums,
 )
 from etcdkit.storage.backend.long_keys import stored_item
 from etcdkit.storage.backend.pages.page_file import LEAF, PageFile, Roots, kind_of, nodes_of
@@ -108,15 +109,20 @@ class _Checklist:
 
     def find_gaps(self) -> list[Gap]:
         gaps: list[Gap] = []
-        after, is_missing = None, False
-        for keys in self._keys:
-            for key in keys:
-                if key is not None:
-                    if is_missing:
-                        gaps.append(Gap(self.bucket, after, key))
-                    after = key
-                is_missing = key is None
-        return [*gaps, Gap(self.bucket, after, None)] if is_missing else gaps
+        after: bytes | None = None
+        missing: list[bytes] = []
+        for block, keys in zip(self._blocks, self._keys, strict=True):
+            for checksum, key in zip(split_checksums(block.checksums), keys, strict=True):
+                if key is None:
+                    missing.append(checksum)
+                    continue
+                if missing:
+                    gaps.append(Gap(self.bucket, after, key, checksums=tuple(missing)))
+                    missing.clear()
+                after = key
+        if missing:
+            gaps.append(Gap(self.bucket, after, None, checksums=tuple(missing)))
+        return gaps
 
     def name_rejected(self, gap: Gap) -> tuple[bytes, ...]:
         """Return the keys, as clients know them, of the damaged records in a gap."""

@@ -55,6 +55,7 @@ class Gap:
     after: bytes | None
     before: bytes | None
     names: tuple[bytes, ...] = ()  # the keys that its damaged records show
+    checksums: tuple[bytes, ...] = ()  # of its missing records, as far as the store has them
 
     def covers(self, bucket: Bucket, key: bytes) -> bool:
         """Return whether an item with this key may be missing here."""
