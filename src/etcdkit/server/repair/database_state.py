@@ -108,11 +108,6 @@ class DatabaseState:
         """Return whether items of one of these buckets may be missing."""
         return any(gap.bucket in wanted for gap in self.gaps)
 
-    def supersedes(self, other: DatabaseState) -> bool:
-        """Return whether this is a later state of the same file, and lacks only revisions that `other` lacks, too."""
-        has_own_gap = any(gap.bucket != buckets.KEY or gap.before is None or gap not in other.gaps for gap in self.gaps)
-        return self.name == other.name and self.index > other.index and not has_own_gap
-
     @property
     def roster(self) -> Roster:
         if self.lacks(*_MEMBER_BUCKETS):

@@ -247,8 +247,6 @@ class _Work:
             return max(
                 complete, key=lambda each: (self._log.reaches_from(each.index), not each.is_doubtful, each.index)
             )
-        # An older state with the same losses only looks better, because its promise counts refused requests.
-        states = [state for state in states if not any(other.supersedes(state) for other in states)]
         return max(states, key=self._promise, default=DatabaseState(name="the log alone", read=lambda take: None))
 
     def _promise(self, state: DatabaseState) -> int:

@@ -34,7 +34,7 @@ def failed_swap(index):
     return entry(index, txn=txn)
 
 
-def write_member(data_dir, *special, unstored=(), open_store=Backend.open, commit_at=0):
+def write_member(data_dir, *special, unstored=(), open_store=Backend.open):
     """Write 100 entries: puts, but for `special`. Return the records of the store."""
     by_index = {index: put(index) for index in range(1, 101)} | {each.index: each for each in special}
     entries = list(by_index.values())
@@ -49,8 +49,6 @@ def write_member(data_dir, *special, unstored=(), open_store=Backend.open, commi
         replay = OfflineApplier(backend)
         for each in entries:
             replay.apply(each)
-            if each.index == commit_at:
-                backend.flush()
     with StoreReader(DataDir(data_dir).db) as reader:
         return records_of(reader)
 
@@ -202,10 +200,3 @@ def test_a_refused_value_does_not_replace_a_lost_one(tmp_path):
     records, rescued = look(tmp_path)
     assert records == {key: value for key, value in whole.items() if b"<5>" not in value}
     assert "among them 'seed5'" in rescued.missing[0]
-
-
-def test_refused_requests_do_not_favour_an_older_state_with_the_same_gap(tmp_path):
-    whole = write_member(tmp_path, failed_swap(MIDDLE + 1), commit_at=MIDDLE)
-    change_in_place(tmp_path / "member/snap/db", b"<5><", b"<5>!")
-    records, _ = look(tmp_path)
-    assert records == {key: value for key, value in whole.items() if b"<5>" not in value}
