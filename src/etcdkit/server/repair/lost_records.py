@@ -28,10 +28,13 @@ from etcdkit.storage.schema.revisions import decode_revision, encode_revision
 _ANY_TTL_SECONDS: Final = 60
 
 
-def refill(backend: Backend, gap: Gap, log: LogRemains, alignment: LogAlignment, scratch: Path) -> int | None:
+def refill(
+    backend: Backend, gap: Gap, log: LogRemains, alignment: LogAlignment, scratch: Path, trusted_after: int
+) -> int | None:
     """Write the records of a gap, and return their number; None if they are not certain.
 
     No record before the gap may be missing. `scratch` must not exist, and is removed again.
+    Up to the revision `trusted_after`, a checksum may be that of a record that was corrupt already.
     """
     if gap.before is None:
         return None
@@ -54,7 +57,7 @@ def refill(backend: Backend, gap: Gap, log: LogRemains, alignment: LogAlignment,
     if any(made.get(record) != stored for record, stored in intact.items()):
         return None
     # Refused repeats of older requests can give the same neighbours, but another value in the gap.
-    if not {checksum_of(*item) for item in made.items()}.issuperset(gap.checksums):
+    if first_revision > trusted_after and not {checksum_of(*item) for item in made.items()}.issuperset(gap.checksums):
         return None
     lost = [record for record in made if record not in intact and gap.covers(buckets.KEY, record)]
     for record in lost:

@@ -118,9 +118,10 @@ def _find_own_states(facts: Facts, log: LogRemains) -> list[DatabaseState]:
     """Return the states that the rescue may begin with. Raise StartRefusal if the database is not that of the log."""
     data_dir, database = facts.data_dir, facts.database
     is_store = is_lmdb(database.path)
+    was_imported = bool(facts.log.id_file.import_digest)
     states: list[DatabaseState] = []
     for state in find_states(data_dir, database.path if is_store else None):
-        check_values(state, log, is_from_nothing=_is_from_nothing(facts, log))
+        check_values(state, log, is_from_nothing=_is_from_nothing(facts, log), was_imported=was_imported)
         if state.name == str(data_dir.imported_db):
             # A store was made from the file beside it, or has replaced it.
             state.is_unproven = not (is_store and states) and not is_import_of_log(data_dir, facts.log)
@@ -294,7 +295,7 @@ class _Work:
         gaps = sorted(base.key_gaps, key=lambda gap: gap.after or b"")
         total = 0
         while gaps and self._log.entries and not base.lacks(buckets.META):
-            count = refill(backend, gaps[0], self._log, self._alignment, self._scratch / "past")
+            count = refill(backend, gaps[0], self._log, self._alignment, self._scratch / "past", base.trusted_after)
             if count is None:
                 break
             total += count

@@ -8,16 +8,18 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id
 from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import checksum_of
 from etcdkit.storage.backend.offline import StoreReader
+from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
 from tests.unit.server.repair.test_log_replay import entry, v2
-from tests.unit.storage.stored import change_in_place, open_without_checksums
+from tests.unit.storage.stored import change_in_place, import_bolt, open_migrated, open_without_checksums
 
 START = 10  # the log begins after this entry
 MIDDLE = 50
@@ -200,3 +202,24 @@ def test_a_refused_value_does_not_replace_a_lost_one(tmp_path):
     records, rescued = look(tmp_path)
     assert records == {key: value for key, value in whole.items() if b"<5>" not in value}
     assert "among them 'seed5'" in rescued.missing[0]
+
+
+def test_a_checksum_from_a_migration_does_not_reject_the_right_value(tmp_path):
+    whole = write_member(tmp_path, open_store=open_without_checksums)
+    change_in_place(tmp_path / "member/snap/db", b"<70><", b"<70>!")
+    open_migrated(tmp_path / "member").close()
+    change_in_place(tmp_path / "member/snap/db", b"<70>!", b"<70>?")
+    assert look(tmp_path)[0] == whole
+
+
+def test_a_checksum_from_an_import_does_not_hide_a_changed_byte(tmp_path):
+    write_member(tmp_path)
+    data_dir = DataDir(tmp_path)
+    with StoreReader(data_dir.db) as reader:
+        rewrite_bolt(reader, tmp_path / "bolt", {})
+    (tmp_path / "bolt").replace(data_dir.db)
+    change_in_place(data_dir.db, b"<70><", b"<70>!")
+    data_dir.id_file.write_bytes(IdFile(make_id(), digest_of_file(data_dir.db)).encode())
+    import_bolt(data_dir.db, tmp_path / "member")
+    [doubt] = look(tmp_path)[1].uncertain
+    assert doubt.startswith("the value of 'key30' at revision 71 is corrupt")
