@@ -88,6 +88,8 @@ class DatabaseState:
     unverified: list[Bucket] = field(default_factory=list)  # some of their checksums are lost
     # These records can be read, but show signs of damage.
     suspects: list[Suspect] = field(default_factory=list)
+    # These differ from the log, but the member has worked with them since an import. They do not end the replay.
+    inherited_suspects: list[Suspect] = field(default_factory=list)
     member_ids: set[int] = field(default_factory=set)  # removed ones, too
     member_records: dict[bytes, bytes] = field(default_factory=dict)
     compared_after: int = 0  # the values after this revision were compared with the log
@@ -107,6 +109,11 @@ class DatabaseState:
     def lacks(self, *wanted: Bucket) -> bool:
         """Return whether items of one of these buckets may be missing."""
         return any(gap.bucket in wanted for gap in self.gaps)
+
+    def supersedes(self, other: DatabaseState) -> bool:
+        """Return whether this is a later state of the same file, and lacks only revisions that `other` lacks, too."""
+        has_own_gap = any(gap.bucket != buckets.KEY or gap.before is None or gap not in other.gaps for gap in self.gaps)
+        return self.name == other.name and self.index > other.index and not has_own_gap and not self.is_doubtful
 
     @property
     def roster(self) -> Roster:

@@ -10,10 +10,12 @@ from __future__ import annotations
 import shutil
 from collections.abc import Sequence
 from contextlib import closing
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
 from etcdkit.pb.raft_values import Entry
+from etcdkit.server.repair.database_state import DatabaseState
 from etcdkit.server.repair.log_alignment import Anchor, LogAlignment, may_write
 from etcdkit.server.repair.log_remains import LogRemains
 from etcdkit.server.repair.log_replay import OfflineApplier, find_v3_request, puts_of
@@ -28,18 +30,49 @@ from etcdkit.storage.schema.revisions import decode_revision, encode_revision
 _ANY_TTL_SECONDS: Final = 60
 
 
-def refill(
-    backend: Backend, gap: Gap, log: LogRemains, alignment: LogAlignment, scratch: Path, trusted_after: int
-) -> int | None:
-    """Write the records of a gap, and return their number; None if they are not certain.
+@dataclass(slots=True)
+class Refill:
+    """What the log has done for the gaps in the keys."""
 
-    No record before the gap may be missing. `scratch` must not exist, and is removed again.
-    Up to the revision `trusted_after`, a checksum may be that of a record that was corrupt already.
-    """
+    remaining: list[Gap]
+    count: int = 0  # of the records that were made again
+    doubtful: list[Gap] = field(default_factory=list)  # filled, although a checksum from a migration differs
+
+
+def refill(backend: Backend, state: DatabaseState, log: LogRemains, alignment: LogAlignment, scratch: Path) -> Refill:
+    """Fill the gaps in a copy of `state`, until one is not certain. `scratch` must not exist, and is removed again."""
+    result = Refill(sorted(state.key_gaps, key=lambda gap: gap.after or b""))
+    while result.remaining and log.entries and not state.lacks(buckets.META):
+        gap = result.remaining[0]
+        made = _make_records(backend, gap, log, alignment, scratch)
+        if made is None:
+            break
+        # Refused repeats of older requests can give the same neighbours, but another value in the gap.
+        if not {checksum_of(*item) for item in made.items()}.issuperset(gap.checksums):
+            if _first_revision(gap) > state.trusted_after:
+                break
+            result.doubtful.append(gap)  # the checksum may be that of a record that was corrupt already
+        for record, stored in made.items():
+            if gap.covers(buckets.KEY, record) and backend.get(buckets.KEY, record) is None:
+                backend.put(buckets.KEY, record, stored)
+                result.count += 1
+        backend.end_batch()
+        backend.flush()
+        del result.remaining[0]
+    return result
+
+
+def _first_revision(gap: Gap) -> int:
+    return decode_revision(gap.after)[0] if gap.after else 2
+
+
+def _make_records(
+    backend: Backend, gap: Gap, log: LogRemains, alignment: LogAlignment, scratch: Path
+) -> dict[bytes, bytes] | None:
+    """Return the records in and around a gap; None if they are not certain. No record before it may be missing."""
     if gap.before is None:
         return None
-    first_revision = decode_revision(gap.after)[0] if gap.after else 2
-    span = alignment.find_entries(first_revision, decode_revision(gap.before)[0])
+    span = alignment.find_entries(_first_revision(gap), decode_revision(gap.before)[0])
     if span is None or span[0].revision < _read_compacted(backend):
         return None
     start, end = span
@@ -53,18 +86,9 @@ def refill(
             made = dict(past.scan(buckets.KEY, *bounds))
     finally:
         shutil.rmtree(scratch, ignore_errors=True)
-    intact = dict(backend.scan(buckets.KEY, *bounds))
-    if any(made.get(record) != stored for record, stored in intact.items()):
+    if any(made.get(record) != stored for record, stored in backend.scan(buckets.KEY, *bounds)):
         return None
-    # Refused repeats of older requests can give the same neighbours, but another value in the gap.
-    if first_revision > trusted_after and not {checksum_of(*item) for item in made.items()}.issuperset(gap.checksums):
-        return None
-    lost = [record for record in made if record not in intact and gap.covers(buckets.KEY, record)]
-    for record in lost:
-        backend.put(buckets.KEY, record, made[record])
-    backend.end_batch()
-    backend.flush()
-    return len(lost)
+    return made
 
 
 def _read_compacted(backend: Backend) -> int:

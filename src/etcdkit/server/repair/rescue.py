@@ -43,11 +43,11 @@ from etcdkit.server.datadir.mismatch import find_mismatch
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.repairs import describe_guards
 from etcdkit.server.datadir.snap_files import find_snapshot, list_snapshot_indexes
-from etcdkit.server.repair.database_state import DatabaseState, find_states, is_member_id
+from etcdkit.server.repair.database_state import DatabaseState, Suspect, find_states, is_member_id
 from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, find_learner_doubt, replay_v2
-from etcdkit.server.repair.lost_records import refill
+from etcdkit.server.repair.lost_records import Refill, refill
 from etcdkit.server.repair.value_check import check_values, clear_confirmed
 from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members.membership import VERSION_PATH
@@ -118,10 +118,10 @@ def _find_own_states(facts: Facts, log: LogRemains) -> list[DatabaseState]:
     """Return the states that the rescue may begin with. Raise StartRefusal if the database is not that of the log."""
     data_dir, database = facts.data_dir, facts.database
     is_store = is_lmdb(database.path)
-    was_imported = bool(facts.log.id_file.import_digest)
+    maybe_imported = bool(facts.log.id_file.import_digest) or not facts.log.id_file.store_id
     states: list[DatabaseState] = []
     for state in find_states(data_dir, database.path if is_store else None):
-        check_values(state, log, is_from_nothing=_is_from_nothing(facts, log), was_imported=was_imported)
+        check_values(state, log, is_from_nothing=_is_from_nothing(facts, log), maybe_imported=maybe_imported)
         if state.name == str(data_dir.imported_db):
             # A store was made from the file beside it, or has replaced it.
             state.is_unproven = not (is_store and states) and not is_import_of_log(data_dir, facts.log)
@@ -248,7 +248,18 @@ class _Work:
             return max(
                 complete, key=lambda each: (self._log.reaches_from(each.index), not each.is_doubtful, each.index)
             )
-        return max(states, key=self._promise, default=DatabaseState(name="the log alone", read=lambda take: None))
+        best = max(states, key=self._promise, default=DatabaseState(name="the log alone", read=lambda take: None))
+        if states and states[0].supersedes(best):
+            # Refused requests have raised its promise. It is better only if the log fills more of its gaps.
+            count = self._count_refillable(best)
+            if not count or count <= self._count_refillable(states[0]):
+                return states[0]
+        return best
+
+    def _count_refillable(self, state: DatabaseState) -> int:
+        with tempfile.TemporaryDirectory(dir=self._scratch) as folder, closing(Backend.open(Path(folder))) as backend:
+            state.copy_to(backend)
+            return refill(backend, state, self._log, self._align(state), Path(folder, "past")).count
 
     def _promise(self, state: DatabaseState) -> int:
         """Return how many revisions a state and the entries after it give at most."""
@@ -257,7 +268,10 @@ class _Work:
 
     @cached_property
     def _alignment(self) -> LogAlignment:
-        return LogAlignment(self._verified(0), self._base, is_from_nothing=self._is_from_nothing)
+        return self._align(self._base)
+
+    def _align(self, state: DatabaseState) -> LogAlignment:
+        return LogAlignment(self._verified(0), state, is_from_nothing=self._is_from_nothing)
 
     def _verified(self, after: int) -> StoredEntries:
         return self._log.entries.select(lambda index: index > after and index not in self._log.unverified)
@@ -292,14 +306,11 @@ class _Work:
     def _fill_gaps(self, backend: Backend) -> bool:
         """Make lost records again, or name them. Return whether all are there."""
         base = self._base
-        gaps = sorted(base.key_gaps, key=lambda gap: gap.after or b"")
-        total = 0
-        while gaps and self._log.entries and not base.lacks(buckets.META):
-            count = refill(backend, gaps[0], self._log, self._alignment, self._scratch / "past", base.trusted_after)
-            if count is None:
-                break
-            total += count
-            del gaps[0]
+        refilled = Refill([])
+        if base.key_gaps:  # the alignment reads the whole store
+            refilled = refill(backend, base, self._log, self._alignment, self._scratch / "past")
+        gaps, total = refilled.remaining, refilled.count
+        self.uncertain += [f"{gap}: made again from the log, but a checksum differs" for gap in refilled.doubtful]
         if total:
             self.notes.append(f"{total} records were lost in the database, and were made again from the log")
         lost = "an unknown number of" if base.missing_records is None else max(0, base.missing_records - total)
@@ -310,7 +321,7 @@ class _Work:
 
     def _replay(self, replay: OfflineApplier, are_keys_whole: bool) -> int:
         """Apply entries as long as their result is certain; return the index of the last one."""
-        are_keys_exact = are_keys_whole and not self._suspects
+        are_keys_exact = are_keys_whole and not self._describe(self._base.suspects)
         for entry in self._log.run_after(self._base.index):
             try:
                 if not are_keys_exact and replay.depends_on_keys(entry):
@@ -431,16 +442,16 @@ class _Work:
                 "If several directories are left, compare their logs with `etcdutl inspect`"
             )
 
-    @cached_property
-    def _suspects(self) -> list[str]:
-        """The records that may be damaged, except those that the log confirms."""
-        suspects = [each for each in self._base.suspects if not self._alignment.has_put(each.digest)]
+    def _describe(self, suspects: list[Suspect]) -> list[str]:
+        """Name the records that may be damaged, except those that the log confirms."""
+        suspects = [each for each in suspects if not self._alignment.has_put(each.digest)]
         return [f"the value of {str(each.key)[1:]} at revision {each.revision} {each.reason}" for each in suspects]
 
     def _name_suspects(self) -> None:
-        self.uncertain += self._suspects[:_SUSPECTS_NAMED_MAX]
-        if len(self._suspects) > _SUSPECTS_NAMED_MAX:
-            self.uncertain.append(f"each of {len(self._suspects) - _SUSPECTS_NAMED_MAX} more values may be corrupt")
+        suspects = self._describe(self._base.suspects + self._base.inherited_suspects)
+        self.uncertain += suspects[:_SUSPECTS_NAMED_MAX]
+        if len(suspects) > _SUSPECTS_NAMED_MAX:
+            self.uncertain.append(f"each of {len(suspects) - _SUSPECTS_NAMED_MAX} more values may be corrupt")
         if names := ", ".join(buckets.NAMES[bucket].decode() for bucket in self._base.unverified):
             self.uncertain.append(f"records whose checksums are lost were taken as they are, in the buckets: {names}")
         if self._base.is_unproven:

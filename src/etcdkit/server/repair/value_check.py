@@ -53,7 +53,7 @@ class _Puts:
             self.after_revision -= may_write(proposal)
 
 
-def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool, was_imported: bool = False) -> None:
+def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool, maybe_imported: bool = False) -> None:
     """Correct `state.suspects` by what the log confirms or contradicts, and set `state.compared_after`."""
     state.compared_after = state.revision
     if state.index > log.settled and (log.is_end_damaged or log.is_end_abrupt):
@@ -93,7 +93,7 @@ def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool
     if trusted := [revision for revision in aligned if revision > last_misaligned]:
         state.compared_after = min(state.compared_after, min(trusted) - 1)
     # An import gives a checksum also to a corrupt record, and does not note its last revision.
-    if not is_complete and not was_imported and buckets.KEY not in state.unverified:
+    if not is_complete and not maybe_imported and buckets.KEY not in state.unverified:
         unknown = [each for each in unknown if each.revision <= state.trusted_after]
     named = {suspect.revision for suspect in state.suspects}
     state.suspects += [each for each in unknown if each.revision > state.compared_after and each.revision not in named]
@@ -112,4 +112,8 @@ def clear_confirmed(state: DatabaseState, other: DatabaseState) -> None:
                 unconfirmed.pop((kv.mod_revision, digest_of(kv.key, kv.value)), None)
 
     other.read(take)
+    # The other file may be the source of this one, and then has passed its corruption on.
+    state.inherited_suspects += [
+        each for each in state.suspects if each.reason == _DIFFERS and (each.revision, each.digest) not in unconfirmed
+    ]
     state.suspects = list(unconfirmed.values())

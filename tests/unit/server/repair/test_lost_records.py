@@ -36,7 +36,7 @@ def failed_swap(index):
     return entry(index, txn=txn)
 
 
-def write_member(data_dir, *special, unstored=(), open_store=Backend.open):
+def write_member(data_dir, *special, unstored=(), open_store=Backend.open, commit_at=0):
     """Write 100 entries: puts, but for `special`. Return the records of the store."""
     by_index = {index: put(index) for index in range(1, 101)} | {each.index: each for each in special}
     entries = list(by_index.values())
@@ -51,6 +51,8 @@ def write_member(data_dir, *special, unstored=(), open_store=Backend.open):
         replay = OfflineApplier(backend)
         for each in entries:
             replay.apply(each)
+            if each.index == commit_at:
+                backend.flush()
     with StoreReader(DataDir(data_dir).db) as reader:
         return records_of(reader)
 
@@ -191,6 +193,7 @@ def seed_twice():
 
 def test_repeated_requests_do_not_outweigh_a_checksum(tmp_path):
     write_member(tmp_path, *seed_twice(), unstored=[failed_swap(101), put(102)])
+    DataDir(tmp_path).id_file.write_bytes(IdFile(make_id()).encode())
     records, rescued = look(tmp_path)
     assert not rescued.uncertain and not rescued.missing
     assert any(b"<102>" in stored for stored in records.values())
@@ -212,14 +215,45 @@ def test_a_checksum_from_a_migration_does_not_reject_the_right_value(tmp_path):
     assert look(tmp_path)[0] == whole
 
 
-def test_a_checksum_from_an_import_does_not_hide_a_changed_byte(tmp_path):
-    write_member(tmp_path)
+def test_a_value_that_differs_from_the_checksum_of_a_migration_is_named(tmp_path):
+    write_member(tmp_path, *seed_twice(), open_store=open_without_checksums)
+    open_migrated(tmp_path / "member").close()
+    change_in_place(tmp_path / "member/snap/db", b"<5><", b"<5>!")
+    [doubt] = look(tmp_path)[1].uncertain
+    assert doubt.endswith("among them 'seed5': made again from the log, but a checksum differs")
+
+
+@pytest.mark.parametrize("has_id_file", [False, True])
+@pytest.mark.parametrize("has_source", [False, True])
+def test_a_checksum_from_an_import_does_not_hide_a_changed_byte(has_source, has_id_file, tmp_path):
+    write_member(tmp_path, unstored=[failed_swap(101), put(102)])
     data_dir = DataDir(tmp_path)
     with StoreReader(data_dir.db) as reader:
         rewrite_bolt(reader, tmp_path / "bolt", {})
     (tmp_path / "bolt").replace(data_dir.db)
     change_in_place(data_dir.db, b"<70><", b"<70>!")
-    data_dir.id_file.write_bytes(IdFile(make_id(), digest_of_file(data_dir.db)).encode())
+    if has_id_file:
+        data_dir.id_file.write_bytes(IdFile(make_id(), digest_of_file(data_dir.db)).encode())
+    if has_source:
+        data_dir.imported_db.hardlink_to(data_dir.db)
     import_bolt(data_dir.db, tmp_path / "member")
-    [doubt] = look(tmp_path)[1].uncertain
+    _, rescued = look(tmp_path)
+    [doubt] = rescued.uncertain
     assert doubt.startswith("the value of 'key30' at revision 71 is corrupt")
+    assert rescued.has_unapplied != has_source
+
+
+@pytest.mark.parametrize("corrupt", [[5], [20, MIDDLE - 10]], ids=["one gap", "the log fills one of two"])
+def test_refused_requests_do_not_favour_an_older_state_with_the_same_gaps(corrupt, tmp_path):
+    whole = write_member(tmp_path, failed_swap(MIDDLE - 9), failed_swap(MIDDLE + 1), commit_at=MIDDLE)
+    for index in corrupt:
+        change_in_place(tmp_path / "member/snap/db", b"<%d><" % index, b"<%d>!" % index)
+    records, _ = look(tmp_path)
+    assert records == {key: value for key, value in whole.items() if b"<%d>" % corrupt[-1] not in value}
+
+
+def test_the_older_state_is_taken_if_only_its_gap_can_be_filled(tmp_path):
+    write_member(tmp_path, entry(100, compaction=pb.CompactionRequest(revision=90)), commit_at=99)
+    change_in_place(tmp_path / "member/snap/db", b"<70><", b"<70>!")
+    records, rescued = look(tmp_path)
+    assert any(b"<70>" * 100 in stored for stored in records.values()) and not rescued.missing
