@@ -110,11 +110,6 @@ class DatabaseState:
         """Return whether items of one of these buckets may be missing."""
         return any(gap.bucket in wanted for gap in self.gaps)
 
-    def supersedes(self, other: DatabaseState) -> bool:
-        """Return whether this is a later state of the same file, and lacks only revisions that `other` lacks, too."""
-        has_own_gap = any(gap.bucket != buckets.KEY or gap.before is None or gap not in other.gaps for gap in self.gaps)
-        return self.name == other.name and self.index > other.index and not has_own_gap and not self.is_doubtful
-
     @property
     def roster(self) -> Roster:
         if self.lacks(*_MEMBER_BUCKETS):
@@ -275,7 +270,8 @@ def _read_states(walk: Walk, path: Path, states: list[Roots], gaps: list[Gap], t
     """Give the items of the first state, after those of the second one that lie in the gaps."""
 
     def take_missing(bucket: Bucket, key: bytes, value: bytes) -> None:
-        if any(gap.covers(bucket, key) for gap in gaps):
+        # A revision never changes, so one that fits a known checksum was found already. This one would be corrupt.
+        if any(gap.covers(bucket, key) and not (bucket == buckets.KEY and gap.checksums) for gap in gaps):
             take(bucket, key, value)
 
     def take_intact(bucket: Bucket, key: bytes, value: bytes) -> None:

@@ -166,9 +166,16 @@ class _Work:
     """One rescue."""
 
     def __init__(
-        self, facts: Facts, log: LogRemains, states: list[DatabaseState], scratch: Path, apply_uncertain: bool
+        self,
+        facts: Facts,
+        log: LogRemains,
+        states: list[DatabaseState],
+        scratch: Path,
+        apply_uncertain: bool,
+        base: DatabaseState | None = None,
     ) -> None:
         data_dir = facts.data_dir
+        self._facts = facts
         self._database = facts.database
         self.notes = [f"corrupt log: {fault}" for fault in log.faults]
         if facts.unlinked_store:  # not read, because it may be from before a restore or a repair
@@ -192,7 +199,7 @@ class _Work:
         # The last entry that is known to be committed, and the last one that is known to have existed.
         self._committed = max(0, log.commit, *self._snapshot_indexes, *(state.index for state in states))
         self._end = max(self._committed, self._log_end)
-        self._base = self._choose()
+        self._base = base or self._choose()
 
     # -- the database
 
@@ -249,17 +256,18 @@ class _Work:
                 complete, key=lambda each: (self._log.reaches_from(each.index), not each.is_doubtful, each.index)
             )
         best = max(states, key=self._promise, default=DatabaseState(name="the log alone", read=lambda take: None))
-        if states and states[0].supersedes(best):
-            # Refused requests have raised its promise. It is better only if the log fills more of its gaps.
-            count = self._count_refillable(best)
-            if not count or count <= self._count_refillable(states[0]):
-                return states[0]
+        if states and best is not states[0] and best.name == states[0].name and not states[0].lacks(*_GUARDS):
+            # The older state of the store may promise too much: requests are refused, and a gap ends the replay.
+            return max(states[0], best, key=self._try_out)
         return best
 
-    def _count_refillable(self, state: DatabaseState) -> int:
+    def _try_out(self, state: DatabaseState) -> tuple[int, int]:
+        """Rank a state by a dry run: by the revisions that it gives, then by the shorter report."""
         with tempfile.TemporaryDirectory(dir=self._scratch) as folder, closing(Backend.open(Path(folder))) as backend:
-            state.copy_to(backend)
-            return refill(backend, state, self._log, self._align(state), Path(folder, "past")).count
+            work = _Work(self._facts, self._log, self._states, Path(folder), self._apply_uncertain, base=state)
+            count = work._build(backend)
+            work._name_suspects()
+        return count, -len(work.missing + work.uncertain)
 
     def _promise(self, state: DatabaseState) -> int:
         """Return how many revisions a state and the entries after it give at most."""
@@ -268,19 +276,17 @@ class _Work:
 
     @cached_property
     def _alignment(self) -> LogAlignment:
-        return self._align(self._base)
-
-    def _align(self, state: DatabaseState) -> LogAlignment:
-        return LogAlignment(self._verified(0), state, is_from_nothing=self._is_from_nothing)
+        return LogAlignment(self._verified(0), self._base, is_from_nothing=self._is_from_nothing)
 
     def _verified(self, after: int) -> StoredEntries:
         return self._log.entries.select(lambda index: index > after and index not in self._log.unverified)
 
-    def _build(self, backend: Backend) -> None:
+    def _build(self, backend: Backend) -> int:
+        """Fill an empty database. Return its revision, less the records that are known to be missing."""
         base = self._base
         base.copy_to(backend)
         self.notes.append(f"keys from {base.name}, up to raft index {base.index or base.older_index}")
-        are_keys_whole = self._fill_gaps(backend)
+        refilled = self._fill_gaps(backend)
         if base.unfinished and not self._log.entries_after(base.index):
             for item in base.unfinished:
                 backend.put(*item)
@@ -295,16 +301,17 @@ class _Work:
                 self.missing.append("the keys with which this member was restored")
         elif self._was_imported and not base.index:
             self.uncertain.append("keys from before the log began: its database was imported, and may be of a restore")
-        index = self._replay(replay, are_keys_whole) if is_start_known else start
+        index = self._replay(replay, not refilled.remaining) if is_start_known else start
         if index > start:
             self.notes.append(f"later requests from the log, up to raft index {index}")
         self._name_lost_entries(index)
         self._handle_rest(replay, index)
         backend.flush()
         self.notes.append(f"the result is at revision {replay.store.current_revision}")
+        return replay.store.current_revision - max(0, (base.missing_records or 0) - refilled.count)
 
-    def _fill_gaps(self, backend: Backend) -> bool:
-        """Make lost records again, or name them. Return whether all are there."""
+    def _fill_gaps(self, backend: Backend) -> Refill:
+        """Make lost records again, or name them."""
         base = self._base
         refilled = Refill([])
         if base.key_gaps:  # the alignment reads the whole store
@@ -317,7 +324,9 @@ class _Work:
         effect = "such a key may be absent, have an older value, or be there although it was deleted"
         self.missing += [f"{gap} ({lost} records in all): {effect}" for gap in gaps]
         self.missing += [str(gap) for gap in base.gaps if gap.bucket != buckets.KEY]
-        return not gaps
+        if base.lacks(buckets.AUTH, buckets.AUTH_ROLES, buckets.AUTH_USERS):
+            self.uncertain.append("access control: it may be off, or have older passwords and permissions")
+        return refilled
 
     def _replay(self, replay: OfflineApplier, are_keys_whole: bool) -> int:
         """Apply entries as long as their result is certain; return the index of the last one."""

@@ -112,8 +112,7 @@ def clear_confirmed(state: DatabaseState, other: DatabaseState) -> None:
                 unconfirmed.pop((kv.mod_revision, digest_of(kv.key, kv.value)), None)
 
     other.read(take)
-    # The other file may be the source of this one, and then has passed its corruption on.
-    state.inherited_suspects += [
-        each for each in state.suspects if each.reason == _DIFFERS and (each.revision, each.digest) not in unconfirmed
-    ]
+    # A file that differs from its own part of the log is no witness: it has passed its corruption on.
+    passed_on = {each for each in other.suspects if each.reason == _DIFFERS}
+    state.inherited_suspects += [each for each in state.suspects if each in passed_on]
     state.suspects = list(unconfirmed.values())

@@ -1,5 +1,6 @@
 """A damaged store, and a log that does not reach back to its start: only what is proven comes back."""
 
+import re
 from contextlib import closing
 
 import pytest
@@ -243,13 +244,13 @@ def test_a_checksum_from_an_import_does_not_hide_a_changed_byte(has_source, has_
     assert rescued.has_unapplied != has_source
 
 
-@pytest.mark.parametrize("corrupt", [[5], [20, MIDDLE - 10]], ids=["one gap", "the log fills one of two"])
-def test_refused_requests_do_not_favour_an_older_state_with_the_same_gaps(corrupt, tmp_path):
-    whole = write_member(tmp_path, failed_swap(MIDDLE - 9), failed_swap(MIDDLE + 1), commit_at=MIDDLE)
+@pytest.mark.parametrize(("corrupt", "lost"), [([5], [5]), ([20, 40], [40]), ([5, 70], [5, 70])])
+def test_refused_requests_do_not_favour_the_older_state(corrupt, lost, tmp_path):
+    whole = write_member(tmp_path, failed_swap(41), failed_swap(MIDDLE + 1), commit_at=MIDDLE)
     for index in corrupt:
         change_in_place(tmp_path / "member/snap/db", b"<%d><" % index, b"<%d>!" % index)
     records, _ = look(tmp_path)
-    assert records == {key: value for key, value in whole.items() if b"<%d>" % corrupt[-1] not in value}
+    assert records == {key: value for key, value in whole.items() if not any(b"<%d>" % each in value for each in lost)}
 
 
 def test_the_older_state_is_taken_if_only_its_gap_can_be_filled(tmp_path):
@@ -257,3 +258,47 @@ def test_the_older_state_is_taken_if_only_its_gap_can_be_filled(tmp_path):
     change_in_place(tmp_path / "member/snap/db", b"<70><", b"<70>!")
     records, rescued = look(tmp_path)
     assert any(b"<70>" * 100 in stored for stored in records.values()) and not rescued.missing
+
+
+def test_the_older_state_does_not_bring_back_a_corrupt_record(tmp_path):
+    whole = write_member(tmp_path, failed_swap(MIDDLE + 1), commit_at=MIDDLE)
+    path = tmp_path / "member/snap/db"
+    change_in_place(path, b"<5><", b"<5>!")
+    # Only in the older block, the checksum of its last record has no successor.
+    last, successor = (re.escape(checksum_of(*item)) for item in sorted(whole.items())[MIDDLE - 1 : MIDDLE + 1])
+    content, count = re.subn(b"%b(?!%b)" % (last, successor), b"1234", path.read_bytes())
+    assert count
+    path.write_bytes(content)
+    change_in_place(path, b"\n\x04key3\x10\x04\x18\x04", bytes(10))  # or the older state would look whole
+    assert look(tmp_path)[0].items() < whole.items()
+
+
+def test_repeated_requests_after_an_import_do_not_make_its_values_suspect(tmp_path):
+    seeds = list(seed_twice())
+    write_member(tmp_path, *seeds)
+    with closing(Backend.open(tmp_path / "source")) as backend:
+        replay = OfflineApplier(backend)
+        for each in seeds[:START]:
+            replay.apply(each)
+    with StoreReader(tmp_path / "source/snap/db") as reader:
+        rewrite_bolt(reader, DataDir(tmp_path).imported_db, {})
+    assert not look(tmp_path)[1].uncertain
+
+
+def add_role(index):
+    return entry(index, auth_role_add=pb.AuthRoleAddRequest(name=b"auditor"))
+
+
+def test_later_keys_do_not_outweigh_a_lost_role(tmp_path):
+    write_member(tmp_path, add_role(MIDDLE + 1), failed_swap(MIDDLE + 2), commit_at=MIDDLE)
+    change_in_place(tmp_path / "member/snap/db", b"<5><", b"<5>!")
+    change_in_place(tmp_path / "member/snap/db", b"\n\x07auditor", b"\n\x07auditoR")
+    with rescue(DataDir(tmp_path), tmp_path / "scratch") as rescued:
+        assert [name for items in rescued.database.iterate(b"authRoles") for name, _ in items] == [b"auditor"]
+        assert rescued.has_unapplied and not rescued.uncertain
+
+
+def test_a_loss_in_access_control_is_explained(tmp_path):
+    write_member(tmp_path, add_role(1))
+    change_in_place(tmp_path / "member/snap/db", b"\n\x07auditor", b"\n\x07auditoR")
+    assert look(tmp_path)[1].uncertain == ["access control: it may be off, or have older passwords and permissions"]
