@@ -89,6 +89,12 @@ class StatefulSet:
         self.shell(script)
         self.wait_ready()
 
+    def replace_pods(self, *selection):
+        """With several pods, kubectl's own wait can hang if one of them is replaced quickly."""
+        self.kubectl("delete", "pods", *selection, "--wait=false")
+        wait_until(lambda: not self.kubectl("get", "pods", "--output=jsonpath={..deletionTimestamp}"), pause_seconds=1)
+        self.wait_ready()
+
     def start_writer(self, service):
         self.endpoint = f"{self.scheme}://{service}.{self.namespace}.svc:2379"
         program = Path(__file__).with_name("writer.py").read_text()

@@ -186,7 +186,7 @@ def test_a_cluster_from_the_released_files_keeps_its_data(release):
         release.shell("exec 2>&1\n" + take_over.replace("--values contrib/kubernetes/values.yaml", ""))
     release.shell(take_over)
     release.upgrade("resources.memory=512Mi")
-    release.run_script("kubectl delete pods --all")
+    release.replace_pods("--all")
 
     release.check_writes()
     assert release.read_members() == members

@@ -135,5 +135,6 @@ def test_a_trial_gets_tls_and_keeps_its_claims_through_a_rollback_and_a_reinstal
     for pod in ("etcd-1", "etcd-2"):
         release.wait_logged(pod, f"delete the claim data-{pod} and this pod")
     release.size = 3
-    release.run_script("kubectl delete pvc data-etcd-{1,2} --wait=false; kubectl delete pod etcd-{1,2}")
+    release.shell("kubectl delete pvc data-etcd-{1,2} --wait=false")
+    release.replace_pods("etcd-1", "etcd-2")
     assert release.ctl_in_pod("get", "greeting", pod="etcd-2") == "greeting\nagain"

@@ -83,7 +83,7 @@ def test_all_pods_restart_after_heavy_writing(cluster):
     cluster.run_as_client("python", "-c", WRITE_HEAVILY, cluster.endpoint)
     cluster.wait_ready()
 
-    cluster.run_script("kubectl delete pods --all")
+    cluster.replace_pods("--all")
 
     cluster.check_writes()
 
