@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
 from tests.reference import read_page
 from tests.reference_cluster import start_reference_cluster
@@ -17,7 +17,10 @@ from tests.small_disk import MIB
 
 def test_tls_and_a_password_hold_for_ours_and_the_real_one_and_after_a_restart(tmp_path):
     with start_reference_cluster(tmp_path, 2, binaries=[ours_binary("etcd")], tls=True, password="secret") as cluster:
-        cluster.ctl("put", "k", "v")
+        # One endpoint at a time: 3.5.1 rejects the tokens of later versions, and so ours.
+        timeouts = [f"--{kind}-timeout={PATIENCE_SECONDS}s" for kind in ("dial", "command")]
+        for member in cluster.members:
+            cluster.ctl("put", "k", "v", *timeouts, at=member)
         cluster.members[0].restart(flags=["--max-txn-ops=10"])
 
         for member in cluster.members:

@@ -20,6 +20,7 @@ from h2.events import ResponseReceived
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.tls.connection import HANDSHAKE_SECONDS
 from etcdkit.transport.tls.handshake_limiter import HANDSHAKES_MAX
+from tests.compat.mixed import move_leader
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import start_reference_cluster
@@ -90,6 +91,7 @@ def test_a_burst_that_takes_many_turns_is_served(cluster, connection):
 
 def test_waiting_calls_are_no_protocol_violation(cluster, connection):
     """grpcio sends window updates for each. They are also more than are admitted at once."""
+    move_leader(cluster, cluster.members[0])  # a pause above 5 s would break the connection, and lose forwarded puts
     with cluster.members[1].running.paused():
         calls = start(connection.put, pb.PutRequest(key=b"k", value=bytes(100)), 3000)
         time.sleep(0.5)
