@@ -107,12 +107,14 @@ class Worker:
         with suppress(etcd.EtcdAlreadyExist):
             self._create_round()
         try:
-            if self._wait(lambda state: state["status"] != "setup")["status"] == "joinable":
+            state = self._wait(lambda state: state["status"] != "setup")
+            if state["status"] == "joinable":
                 self._take_part()
                 return True
-            self.change(lambda state: state.update(waiting=state["waiting"] + 1))
-            self._wait_for_end()
-        except (etcd.EtcdKeyNotFound, etcd.EtcdCompareFailed):  # Another worker was faster to end the round.
+            announced = json.dumps(state | {"waiting": state["waiting"] + 1})
+            self._client.test_and_set("/job/state", announced, json.dumps(state), ttl=ALIVE_SECONDS)
+            self._wait_for_end(state["round"])
+        except (etcd.EtcdKeyNotFound, etcd.EtcdCompareFailed):  # Another worker was faster.
             pass
         return False
 
@@ -145,10 +147,12 @@ class Worker:
     def refresh(self, ttl_seconds: int) -> None:
         self._client.refresh(self.key, ttl=ttl_seconds)
 
-    def _wait_for_end(self) -> None:
+    def _wait_for_end(self, round_name: str) -> None:
         while True:
             found = self._client.get("/job/state")
             state = json.loads(found.value)
+            if state.get("round") != round_name:
+                return  # another worker has begun the next round already
             alive = [worker.key for worker in self._client.get(f"/job/{state['round']}").children]
             if not set(state["confirmed"]) <= set(alive):
                 self._client.delete("/job/state", prevValue=found.value)
