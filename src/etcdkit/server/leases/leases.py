@@ -18,6 +18,7 @@ from etcdkit.base.log import log_warn
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.apply_wait import ApplyWait
+from etcdkit.server.leases.checkpoints import Checkpoints
 from etcdkit.server.leases.forwarding import LeaseForwarding
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.server.leases.primary import LeasePrimary
@@ -26,7 +27,7 @@ from etcdkit.server.membership.leader_view import LeaderAddress, PeerFetch
 from etcdkit.server.requests.service import Service
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.lease.expiry import RevokePacer
-from etcdkit.state.lease.lessor import Lessor
+from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.state.request import proposal as kinds
 
 
@@ -66,7 +67,8 @@ class Leases:
             fresh_seconds=settings.election_timeout_seconds,
             tasks=tasks,
         )
-        self.primary = LeasePrimary(lessor, self._leadership_check, apply_wait, lease_clock)
+        self._checkpoints = Checkpoints(lessor, propose=self._commit_checkpoints, clock=lease_clock, tasks=tasks)
+        self.primary = LeasePrimary(lessor, self._leadership_check, apply_wait, self._checkpoints, lease_clock)
         self._forwarding = LeaseForwarding(leader, fetch, clock=clock, timeout_seconds=settings.request_timeout_seconds)
         self.renewer = ForwardingRenewer(leader, self.primary, self._forwarding, tasks)
         self._pacer = RevokePacer(lessor)
@@ -82,6 +84,7 @@ class Leases:
         is_deposed = not is_self and (self.waits_for_term or self._lessor.is_primary)
         self.waits_for_term = is_self
         self._lessor.demote()
+        self._checkpoints.on_leader_change()
         self._forwarding.leader_takes_batches = True
         if is_deposed or (self._leader.leader_id and self._has_fast_failover):
             self._forwarding.interrupt()
@@ -93,14 +96,13 @@ class Leases:
 
     def end_expired(self) -> None:
         """Propose the revocation of expired leases, and checkpoints. Call it a few times a second."""
-        now = self.clock()
-        self._propose_revokes(now)
-        due = self._lessor.due_checkpoints(now)
-        if due:
-            request = rpc_pb2.LeaseCheckpointRequest(
-                checkpoints=[rpc_pb2.LeaseCheckpoint(ID=lease_id, remaining_TTL=left) for lease_id, left in due]
-            )
-            self._service.propose_unattended(kinds.LEASE_CHECKPOINT, request)
+        self._propose_revokes(self.clock())
+        self._checkpoints.propose_due()
+
+    async def _commit_checkpoints(self, request: rpc_pb2.LeaseCheckpointRequest) -> None:
+        if not self._service.is_leader:  # deposed in this turn: the proposal would be bound to the new term
+            raise NotPrimary
+        await self._service.call_as_leader(kinds.LEASE_CHECKPOINT, request)
 
     def _propose_revokes(self, now: float) -> None:
         if self._pacer.is_due(now) and not self._leadership_check.is_confirmed():

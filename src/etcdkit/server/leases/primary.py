@@ -3,7 +3,8 @@
     leadership is confirmed  >  all committed entries are applied  >  the lessor answers
 
 Both conditions are nearly always true, and then the answer comes at once; otherwise the request waits for a short time.
-Only before it answers that a lease does not exist, the leader always asks a quorum.
+Only before it answers that a lease does not exist, the leader always asks a quorum. A keep-alive of a lease with a
+checkpoint also waits until the log has reset that (see `checkpoints`).
 
 A keep-alive extends its lease before it waits, or the lease could expire meanwhile. That needs no confirmation, because
 a lease may live longer than promised. It is renewed again with the response, from which the client counts.
@@ -21,6 +22,7 @@ from etcdkit.base.isolation import isolated
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.batch_format import NOT_RENEWED
+from etcdkit.server.leases.checkpoints import Checkpoints
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.state.mvcc.answer import Answer
@@ -33,11 +35,17 @@ class LeasePrimary:
     """Renews and describes leases on the leader; on other members it raises NotPrimary."""
 
     def __init__(
-        self, lessor: Lessor, leadership_check: LeadershipCheck, apply_wait: ApplyWait, clock: Callable[[], float]
+        self,
+        lessor: Lessor,
+        leadership_check: LeadershipCheck,
+        apply_wait: ApplyWait,
+        checkpoints: Checkpoints,
+        clock: Callable[[], float],
     ) -> None:
         self._lessor = lessor
         self._leadership_check = leadership_check
         self._apply_wait = apply_wait
+        self._checkpoints = checkpoints
         self._clock = clock
 
     def can_answer_now(self) -> bool:
@@ -45,8 +53,13 @@ class LeasePrimary:
         return self._lessor.is_primary and self._apply_wait.is_done and self._leadership_check.is_confirmed()
 
     def renew_now(self, lease_id: int) -> int:
-        """Renew a lease and return its TTL. Raise NotPrimary, or LeaseNotFound: then only `renew` can tell."""
-        return self._lessor.renew(lease_id, self._clock())
+        """Renew a lease and return its TTL, or NOT_RENEWED: then only `renew` can tell. Raise NotPrimary."""
+        if self._checkpoints.may_shorten(lease_id):
+            return NOT_RENEWED
+        try:
+            return self._lessor.renew(lease_id, self._clock())
+        except LeaseNotFound:
+            return NOT_RENEWED
 
     async def renew(self, lease_id: int) -> int:
         """Renew a lease and return its TTL. Raise LeaseNotFound, NotPrimary or TimeoutWaitAppliedIndex."""
@@ -57,7 +70,10 @@ class LeasePrimary:
 
     async def _renew_confirmed(self, lease_id: int, *, anew: bool) -> int:
         late_seconds = await self._wait_renewable(anew=anew)
-        ttl = self.renew_now(lease_id) - late_seconds
+        while self._checkpoints.may_shorten(lease_id):
+            await self._checkpoints.wait_reset(lease_id)
+            late_seconds = await self._wait_renewable()
+        ttl = self._lessor.renew(lease_id, self._clock()) - late_seconds
         if ttl <= 0:  # a client would take that for the end of its lease
             raise NotPrimary
         return ttl
@@ -68,14 +84,8 @@ class LeasePrimary:
         for lease_id in lease_ids:
             self._lessor.extend(lease_id, arrived_at)
         late_seconds = await self._wait_renewable()
-        ttls = []
-        for lease_id in lease_ids:
-            try:
-                ttl = self.renew_now(lease_id) - late_seconds
-                ttls.append(ttl if ttl > 0 else NOT_RENEWED)
-            except LeaseNotFound:
-                ttls.append(NOT_RENEWED)
-        return ttls
+        ttls = [self.renew_now(lease_id) for lease_id in lease_ids]
+        return [ttl - late_seconds if ttl > late_seconds else NOT_RENEWED for ttl in ttls]
 
     async def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse:
         """Describe a lease; the caller adds the header. Raise as `renew`."""

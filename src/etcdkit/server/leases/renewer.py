@@ -17,7 +17,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final, NamedTuple, TypeVar
 
-from etcdkit.base.errors import EtcdError, LeaderChanged, LeaseNotFound
+from etcdkit.base.errors import EtcdError, LeaderChanged
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.leases.batch_format import BATCH_LEASES_MAX, NOT_RENEWED
@@ -56,14 +56,7 @@ class ForwardingRenewer:
     def renew(self, lease_id: int, answer: Callable[[int | EtcdError], None]) -> None:
         """Renew a lease and call `answer`, now or later, with its TTL or an error."""
         if self._view.is_leader and self._primary.can_answer_now():
-            try:
-                ttl = self._primary.renew_now(lease_id)
-            except LeaseNotFound:
-                self._renew_singly(lease_id, answer)
-            except EtcdError as error:
-                answer(error)
-            else:
-                answer(ttl)
+            self._answer_or_go_on(lease_id, answer, self._primary.renew_now(lease_id))
         elif self._uses_batches():
             self._unsent.append(_KeepAlive(lease_id, answer))
             self._start_sending()
@@ -107,10 +100,13 @@ class ForwardingRenewer:
         except (BatchesUnknown, LeaderIsHere):
             ttls = [NOT_RENEWED] * len(batch)
         for (lease_id, answer), ttl in zip(batch, ttls, strict=True):
-            if ttl == NOT_RENEWED:
-                self._renew_singly(lease_id, answer)
-            else:
-                answer(ttl)
+            self._answer_or_go_on(lease_id, answer, ttl)
+
+    def _answer_or_go_on(self, lease_id: int, answer: Callable[[int | EtcdError], None], ttl: int) -> None:
+        if ttl == NOT_RENEWED:
+            self._renew_singly(lease_id, answer)
+        else:
+            answer(ttl)
 
     def _renew_singly(self, lease_id: int, answer: Callable[[int | EtcdError], None]) -> None:
         self._tasks.start_request(self._renew_later(lease_id, answer), answer)

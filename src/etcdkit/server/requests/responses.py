@@ -20,7 +20,7 @@ from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.transport.flow.budget import Accounts, Budget
 
-# The call id of the server's own proposals that need no answer (lease checkpoints, CORRUPT alarms).
+# The call id of the server's own proposals that need no answer (CORRUPT alarms).
 NO_CALL: Final = 0
 
 # Whether the client for which the member makes a call still waits.

@@ -96,7 +96,6 @@ class Lessor:
         self._queue = ExpiryQueue()
         # (when, lease id). An entry counts only if the lease's checkpoint_at is the same.
         self._checkpoint_heap: list[tuple[float, int]] = []
-        self._checkpoint_resets: dict[int, None] = {}  # renewed leases whose checkpoint is outdated
         self._after_write: list[Callable[[], None]] = []
         self.granted_count = 0
         self._on_granted = on_granted
@@ -187,7 +186,6 @@ class Lessor:
             yield from self._store.delete_keys_steps(lease.keys)
         del self._leases[lease_id]
         self._backend.delete(buckets.LEASE, encode_lease_key(lease_id))
-        self._checkpoint_resets.pop(lease_id, None)
         self.revoked_count += 1
         return Answer(self._revision(), b"")
 
@@ -235,7 +233,6 @@ class Lessor:
             lease.deadline = NEVER
         self._queue.clear()
         self._checkpoint_heap = []
-        self._checkpoint_resets = {}
 
     def renew(self, lease_id: int, now: float) -> int:
         """Give a lease its whole TTL again and return that. Raise NotPrimary; LeaseNotFound also for an expired one."""
@@ -245,10 +242,7 @@ class Lessor:
         if lease is None or lease.deadline <= now:
             # Upstream first waits for the revoke that is in progress, then returns the same error.
             raise LeaseNotFound
-        if lease.remaining_ttl > 0:
-            lease.remaining_ttl = 0
-            lease.checkpoint_at = NEVER  # the entry that resets it schedules the next one
-            self._checkpoint_resets[lease_id] = None
+        assert lease.remaining_ttl <= 0, "the next leader would go by the checkpoint"
         lease.deadline = now + lease.ttl
         self.renewed_count += 1
         return lease.ttl
@@ -268,12 +262,8 @@ class Lessor:
         return self._queue.take_expired(self._leases, now, limit)
 
     def due_checkpoints(self, now: float) -> list[tuple[int, int]]:
-        """Return (lease id, remaining TTL) to propose as checkpoints, at most one batch; 0 resets a checkpoint."""
+        """Return (lease id, remaining TTL) to propose as checkpoints, at most one batch."""
         due: list[tuple[int, int]] = []
-        while self._checkpoint_resets and len(due) < CHECKPOINTS_PER_BATCH_MAX:
-            lease_id = next(iter(self._checkpoint_resets))
-            del self._checkpoint_resets[lease_id]
-            due.append((lease_id, 0))
         heap = self._checkpoint_heap
         while heap and heap[0][0] <= now and len(due) < CHECKPOINTS_PER_BATCH_MAX:
             when, lease_id = heappop(heap)

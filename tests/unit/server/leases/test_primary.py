@@ -19,12 +19,11 @@ from etcdkit.pb.rpc_pb2 import (
 )
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.leadership_check import LeadershipCheck
-from etcdkit.server.leases.primary import LeasePrimary
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend import Backend
 from tests.unit.event_loop import run, until
-from tests.unit.server.leases.test_renewer import View
+from tests.unit.server.leases.test_renewer import View, make_primary
 from tests.unit.state.apply.machine import open_machine
 from tests.unit.state.mvcc.test_deletion import KEYS, fill
 
@@ -43,7 +42,7 @@ def test_first_certain_then_caught_up_then_the_answer(tmp_path: Path) -> None:
             view, confirm=confirmed, wait_quorum=confirmed, clock=lambda: 100.0, fresh_seconds=1.0, tasks=tasks
         )
         apply_wait = ApplyWait(view)
-        primary = LeasePrimary(lessor, leadership_check, apply_wait, lambda: 100.0)
+        primary = make_primary(lessor, leadership_check, apply_wait, lambda: 100.0)
         with pytest.raises(NotPrimary):
             await primary.renew(7)
         with pytest.raises(NotPrimary):
@@ -80,7 +79,7 @@ def test_keys_are_not_listed_while_a_later_entry_has_deleted_half_of_them(tmp_pa
             view, confirm=confirmed, wait_quorum=confirmed, clock=lambda: 0.0, fresh_seconds=1.0, tasks=tasks
         )
         apply_wait = ApplyWait(view, seconds_max=600.0)
-        primary = LeasePrimary(machine.lessor, leadership_check, apply_wait, lambda: 0.0)
+        primary = make_primary(machine.lessor, leadership_check, apply_wait, lambda: 0.0)
         listing = asyncio.ensure_future(primary.time_to_live(LeaseTimeToLiveRequest(ID=7, keys=True)))
         while not apply_wait._waiting:
             await asyncio.sleep(0)
@@ -117,7 +116,7 @@ def test_keys_are_listed_although_one_write_in_slices_follows_another(tmp_path: 
             view, confirm=confirmed, wait_quorum=confirmed, clock=lambda: 0.0, fresh_seconds=1.0, tasks=tasks
         )
         apply_wait = ApplyWait(view, seconds_max=600.0)
-        primary = LeasePrimary(machine.lessor, leadership_check, apply_wait, lambda: 0.0)
+        primary = make_primary(machine.lessor, leadership_check, apply_wait, lambda: 0.0)
         listing = asyncio.ensure_future(primary.time_to_live(LeaseTimeToLiveRequest(ID=7, keys=True)))
         entry = begin_write(b"a")
         for key in (b"b", b"c", b"d", b"e"):
@@ -148,7 +147,7 @@ def test_a_slow_round_serves_only_the_renewals_that_came_before_it(tmp_path, is_
         check = LeadershipCheck(
             view, confirm=rounds.acquire, wait_quorum=confirmed, clock=lambda: now, fresh_seconds=1.0, tasks=tasks
         )
-        primary = LeasePrimary(machine.lessor, check, ApplyWait(view), lambda: 0.0)
+        primary = make_primary(machine.lessor, check, ApplyWait(view), lambda: 0.0)
         before = asyncio.create_task(primary.renew(7))
         await until(lambda: check.next_round == 2)
         after = asyncio.create_task(primary.renew(7))

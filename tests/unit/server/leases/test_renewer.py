@@ -16,6 +16,7 @@ from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb.rpc_pb2 import LeaseTimeToLiveRequest, LeaseTimeToLiveResponse
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.batch_format import BATCH_LEASES_MAX, NOT_RENEWED
+from etcdkit.server.leases.checkpoints import Checkpoints
 from etcdkit.server.leases.forwarding import LeaderIsHere, LeaseForwarding
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.server.leases.primary import LeasePrimary
@@ -29,6 +30,12 @@ from tests.unit.transport.dead_address import dropping
 
 BRIEF_SECONDS = 0.3
 LONG_SECONDS = 15.0
+
+
+def make_primary(lessor, leadership_check, apply_wait, clock):
+    """For leases without checkpoints: nothing can be proposed."""
+    checkpoints = Checkpoints(lessor, propose=None, clock=clock, tasks=None)
+    return LeasePrimary(lessor, leadership_check, apply_wait, checkpoints, clock)
 
 
 class View:
@@ -93,7 +100,7 @@ class Fixture:
             fresh_seconds=LONG_SECONDS,
             tasks=self.tasks,
         )
-        primary = LeasePrimary(self.lessor, leadership_check, ApplyWait(self.view), loop.time)
+        primary = make_primary(self.lessor, leadership_check, ApplyWait(self.view), loop.time)
         forwarding = LeaseForwarding(self.view, fetch, clock=loop.time, timeout_seconds=timeout_seconds)
         self.renewer = ForwardingRenewer(self.view, primary, forwarding, self.tasks)
 

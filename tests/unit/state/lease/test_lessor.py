@@ -251,14 +251,15 @@ def test_checkpoints_are_due_every_five_minutes(tmp_path: Path) -> None:
     member.close()
 
 
-def test_renewing_takes_a_checkpoint_back(tmp_path: Path) -> None:
+def test_a_lease_is_renewed_only_after_the_reset_of_its_checkpoint(tmp_path: Path) -> None:
     member = Member(tmp_path / "store", are_checkpoints_on=True)
     member.lessor.promote(0.0, 0.0)
     member.grant(1, 1000)
     member.lessor.checkpoint(1, 700)
+    with pytest.raises(AssertionError, match="checkpoint"):
+        member.lessor.renew(1, 301.0)
+    member.lessor.checkpoint(1, 0)
     assert member.lessor.renew(1, 301.0) == 1000
-    assert member.lessor.due_checkpoints(302.0) == [(1, 0)]
-    assert member.lessor.due_checkpoints(302.0) == []
     member.close()
 
 

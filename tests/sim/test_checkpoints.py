@@ -1,0 +1,147 @@
+"""A keep-alive promises the whole TTL, also if the log has a checkpoint of the lease and the leader then dies."""
+
+import pytest
+
+from etcdkit.raft.constants import MSG_APP_RESP
+from etcdkit.server.leases.checkpoints import Checkpoints
+from etcdkit.sim.requests import OK, AlarmCall, LeaseGrant, LeaseRevoke, Renew
+from etcdkit.state.lease.lessor import CHECKPOINT_INTERVAL_SECONDS
+from tests.sim.scripted import ScriptedRun, script
+
+TTL = 12
+SHORT_INTERVAL_SECONDS = 10.0
+
+
+def find_fault(scenario):
+    return ScriptedRun(script(lease_checkpoints=True, pre_vote=True, check_quorum=True)(scenario), 0).find_fault()
+
+
+def grant(run, *leases):
+    """Return the leader and a follower. The leases' checkpoints are due 2 s before their end."""
+    leader, follower, _ = run.wait_idle()
+    leader.server.state.lessor._checkpoint_interval_seconds = SHORT_INTERVAL_SECONDS
+    for lease in leases:
+        run.ask(leader, LeaseGrant(lease, TTL))
+    return leader, follower
+
+
+def wait_checkpointed(run, leader, lease):
+    run.wait(lambda: leader.server.state.lessor.find(lease).remaining_ttl > 0)
+
+
+def fail_over(run, leader):
+    """The run's checks judge the lease. They know no checkpoints, so none may follow."""
+    run.cluster.crash(leader.member_id, power=False)
+    run.sleep(TTL - 2)
+
+
+def test_with_the_shipped_interval():
+    def scenario(run):
+        leader, follower, _ = run.wait_idle()
+        ttl = int(CHECKPOINT_INTERVAL_SECONDS) + 5
+        run.ask(leader, LeaseGrant(1, ttl))
+        run.sleep(CHECKPOINT_INTERVAL_SECONDS - 1)
+        wait_checkpointed(run, leader, 1)
+
+        assert run.ask(leader, Renew(1)).response[1] == ttl
+        fail_over(run, leader)
+
+        assert run.ask(follower, LeaseRevoke(1)).response[0] != "error"
+
+    assert find_fault(scenario) == ""
+
+
+@pytest.mark.parametrize("is_full", [False, True])
+@pytest.mark.parametrize("is_forwarded", [False, True])
+def test_an_applied_checkpoint_is_reset_first(is_forwarded, is_full):
+    def scenario(run):
+        leader, follower = grant(run, 1)
+        if is_full:
+            run.ask(leader, AlarmCall(is_raised=True))
+        wait_checkpointed(run, leader, 1)
+
+        assert run.ask(follower if is_forwarded else leader, Renew(1)).response[1] == TTL
+        fail_over(run, leader)
+
+    assert find_fault(scenario) == ""
+
+
+def renew_behind_a_checkpoint_in_flight(run):
+    leader, _ = grant(run, 1)
+    raft = leader.server.raft
+    with run.holding(lambda message: message.type == MSG_APP_RESP) as held:
+        run.wait(lambda: raft.appended_index > raft.committed_index)
+        renewal = run.send(leader, Renew(1))
+        run.sleep(0.2)
+    run.deliver(*held)
+    run.wait(lambda: renewal.outcome == OK)
+    fail_over(run, leader)
+
+
+def test_a_checkpoint_in_flight_is_reset_first():
+    assert find_fault(renew_behind_a_checkpoint_in_flight) == ""
+
+
+def test_the_lease_ends_early_if_only_applied_checkpoints_count(monkeypatch):
+    def is_applied(self, lease_id):
+        return self._lessor.find(lease_id).remaining_ttl > 0
+
+    monkeypatch.setattr(Checkpoints, "may_shorten", is_applied)
+
+    assert "expired at" in find_fault(renew_behind_a_checkpoint_in_flight)
+
+
+def test_a_lease_without_a_checkpoint_is_renewed_without_the_log():
+    def scenario(run):
+        leader, follower = grant(run, 1)
+        wait_checkpointed(run, leader, 1)
+        run.ask(leader, Renew(1))
+        index = leader.server.raft.appended_index
+
+        for member in (leader, follower):
+            assert run.ask(member, Renew(1)).response[1] == TTL
+        assert leader.server.raft.appended_index == index
+        fail_over(run, leader)
+
+    assert find_fault(scenario) == ""
+
+
+def test_a_leader_that_cannot_reset_promises_nothing_until_it_can():
+    def scenario(run):
+        leader, _ = grant(run, 1)
+        wait_checkpointed(run, leader, 1)
+        answers = []
+
+        with run.holding(lambda message: message.type == MSG_APP_RESP) as held:
+            leader.loop.enter(leader.server.leases.renewer.renew, 1, answers.append)
+            run.wait(lambda: answers)
+        run.deliver(*held)
+
+        assert answers[0].text == "not a primary lessor"
+        assert run.ask(leader, Renew(1)).response[1] == TTL
+        fail_over(run, leader)
+
+    assert find_fault(scenario) == ""
+
+
+def test_a_lease_that_ends_does_not_cost_the_others_of_its_batch_their_reset():
+    def scenario(run):
+        leader, _ = grant(run, 1, 2, 3)
+        wait_checkpointed(run, leader, 3)
+
+        with run.holding(lambda message: message.type == MSG_APP_RESP) as held:
+            run.send(leader, Renew(1))  # The others wait behind its reset, and share the next entry.
+            run.sleep(0.05)
+            run.send(leader, LeaseRevoke(2))
+            run.sleep(0.05)
+            run.send(leader, Renew(2))
+            run.sleep(0.05)
+            renewal = run.send(leader, Renew(3))
+            run.sleep(0.05)
+        run.deliver(*held)
+        run.wait(lambda: renewal.outcome == OK)
+
+        assert renewal.response[1] == TTL
+        fail_over(run, leader)
+
+    assert find_fault(scenario) == ""
