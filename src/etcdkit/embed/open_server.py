@@ -25,6 +25,7 @@ from etcdkit.embed.settings.compaction_retention import read_compaction_retentio
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
 from etcdkit.server.bootstrap.cluster_records import ClusterRecords
+from etcdkit.server.bootstrap.hard_state import complete_hard_state
 from etcdkit.server.bootstrap.own_version import settle_version
 from etcdkit.server.bootstrap.recover import (
     Identity,
@@ -133,6 +134,9 @@ def open_files(
         if config.force_new_cluster and not recovered.is_new:
             force(recovered)
         recovered.hard_state = commit_applied(recovered.hard_state, backend.consistent_index)
+        recovered.hard_state = complete_hard_state(
+            recovered.wal, recovered.hard_state, recovered.entries, recovered.snapshot.term
+        )
         prepare_backend(backend)
         if plan.action == Action.IMPORT and not recovered.is_new:
             warn_if_near_quota(log, size_bytes=backend.size_bytes(), quota_bytes=config.quota_bytes)

@@ -20,6 +20,7 @@ from etcdkit.base.invariant import MemberRemoved
 from etcdkit.embed.peer_api import build_peer_api
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import Message
+from etcdkit.server.bootstrap.hard_state import complete_hard_state
 from etcdkit.server.bootstrap.own_version import settle_version
 from etcdkit.server.bootstrap.recover import Recovered, check_backend, commit_applied, prepare_backend
 from etcdkit.server.bootstrap.voters import settle_voters
@@ -120,6 +121,8 @@ class SimulatedProcess:
             self.backend,
             make_compactor(period_seconds=settings.auto_compaction_seconds, revisions=0, now=self.loop.time()),
         )
+        # Only now: the recovery writes to the log before there is a server.
+        self.wal.on_commit_noted, self.wal.on_synced = self._check_noted_commit, self.server.applier.report
         if settings.replay_seconds and recovered.hard_state.term > 1:  # a new cluster has nothing to replay
             log = range(recovered.snapshot.index + 1, self.server.raft.last_index + 1)
             self.server.applier.slow_down(
@@ -140,8 +143,7 @@ class SimulatedProcess:
             snapshot,
             faults,
             sync_seconds=self._stand_still,
-            on_commit_noted=self._check_noted_commit,
-            on_synced=lambda: self.server.applier.report(),
+            on_commit_noted=partial(self._context.history.check_committed, self.member_id),
         )
         self.backend = JobBackend(
             disk,
@@ -168,6 +170,9 @@ class SimulatedProcess:
             recovered.v2store.recovery(snapshot.data)
         check_backend(recovered, self.backend)
         recovered.hard_state = commit_applied(recovered.hard_state, self.backend.consistent_index)
+        recovered.hard_state = complete_hard_state(
+            recovered.wal, recovered.hard_state, recovered.entries, recovered.snapshot.term
+        )
         prepare_backend(self.backend)
         if faults.forgets_vote:
             recovered.hard_state.vote = 0

@@ -29,13 +29,12 @@ class VirtualWal:
         *,
         sync_seconds: Callable[[], float] = lambda: 0.0,
         on_commit_noted: Callable[[int, int], None] = lambda index, term: None,
-        on_synced: Callable[[], None] = lambda: None,
     ) -> None:
         self._disk = disk
         self._faults = faults
         self._sync_seconds = sync_seconds  # returns how long a sync takes now
-        self._on_commit_noted = on_commit_noted
-        self._on_synced = on_synced
+        self.on_commit_noted = on_commit_noted
+        self.on_synced: Callable[[], None] = lambda: None
         self._encoder = continue_log(log, disk.segments[-1].name.sequence, segment_bytes=SEGMENT_BYTES)
         self._noted = log.contents.hard_state.commit
         self._terms = {entry.index: entry.term for entry in log.contents.entries} | {start.index: start.term}
@@ -64,7 +63,7 @@ class VirtualWal:
         commit = self._encoder.hard_state.commit
         if commit > self._noted:
             self._noted = commit
-            self._on_commit_noted(commit, self._terms[commit])
+            self.on_commit_noted(commit, self._terms[commit])
 
     # -- writing
 
@@ -89,7 +88,7 @@ class VirtualWal:
             self._disk.segments.append(segment)
         elif batch.must_sync:
             self._sync()
-        self._on_synced()
+        self.on_synced()
 
     def _sync(self) -> None:
         self.spent_seconds += self._sync_seconds()

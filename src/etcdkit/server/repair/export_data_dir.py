@@ -24,6 +24,7 @@ from etcdkit.base import system
 from etcdkit.base.behavior import Behavior
 from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.invariant import StorageError
+from etcdkit.server.bootstrap.hard_state import complete_hard_state
 from etcdkit.server.datadir.inspect import open_reader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.logged_versions import find_versions
@@ -96,8 +97,10 @@ def _copy_log(source: Path, target: Path, start: WalSnapshot, commit_index: int)
         shutil.copyfile(source / name.file_name(), temporary / name.file_name())
     wal, contents = Wal.open(os.fspath(temporary), start)
     with closing(wal):
-        if not contents.hard_state.is_empty() and (batch := wal.encode_commit(commit_index)) is not None:
-            wal.persist(batch)
+        if not contents.hard_state.is_empty():
+            complete_hard_state(wal, contents.hard_state, contents.entries, start.term)
+            if (batch := wal.encode_commit(commit_index)) is not None:
+                wal.persist(batch)
     for broken in temporary.glob("*.broken"):
         broken.unlink()
     for path in temporary.iterdir():
