@@ -25,6 +25,7 @@ from etcdkit.embed.settings.compaction_retention import read_compaction_retentio
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
 from etcdkit.server.bootstrap.cluster_records import ClusterRecords
+from etcdkit.server.bootstrap.force_new_cluster import force_new_cluster
 from etcdkit.server.bootstrap.hard_state import complete_hard_state
 from etcdkit.server.bootstrap.own_version import settle_version
 from etcdkit.server.bootstrap.recover import (
@@ -32,7 +33,6 @@ from etcdkit.server.bootstrap.recover import (
     Recovered,
     check_backend,
     commit_applied,
-    force,
     prepare_backend,
     recover,
 )
@@ -45,6 +45,7 @@ from etcdkit.server.environment import Environment
 from etcdkit.server.server import Server
 from etcdkit.server.upkeep.compaction_policy import Compactor, make_compactor
 from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
+from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.rescue_command import rescue_advice
 from etcdkit.transport.http1.fetch import fetch
@@ -131,9 +132,10 @@ def open_files(
         opened.callback(backend.close)
         check_backend(recovered, backend)
         records.apply_to(backend)
-        if config.force_new_cluster and not recovered.is_new:
-            force(recovered)
         recovered.hard_state = commit_applied(recovered.hard_state, backend.consistent_index)
+        if config.force_new_cluster and not recovered.is_new:
+            membership = recovered.make_membership(V2Store(), backend, learners_max=config.max_learners)
+            force_new_cluster(recovered, membership)
         recovered.hard_state = complete_hard_state(
             recovered.wal, recovered.hard_state, recovered.entries, recovered.snapshot.term
         )

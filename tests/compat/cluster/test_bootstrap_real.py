@@ -27,7 +27,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.server.bootstrap.join_cluster import is_bootstrapped, join
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
-from etcdkit.server.bootstrap.recover import Identity, force, recover
+from etcdkit.server.bootstrap.recover import Identity, recover
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.storage.wal import WalContents, WalSnapshot, read_contents
@@ -42,6 +42,7 @@ from tests.reference import (
     start_reference_etcd,
     wait_until_healthy,
 )
+from tests.unit.server.bootstrap.test_force_new_cluster import force_recovered
 
 TOKEN: Final = "a-token"
 
@@ -359,7 +360,7 @@ def test_what_is_forced_is_what_a_real_member_forces(stopped: Cluster, tmp_path:
     folders = DataDir(member.parent, member / "wal")
     identity = Identity(name="m1", initial_advertise_peer_urls=("http://x:1",), initial_cluster_token="")
     ours = recover(plan_start(folders), identity)
-    force(ours)
+    force_recovered(ours, tmp_path / "store")
     ours.wal.close()
 
     count = len(before.entries)

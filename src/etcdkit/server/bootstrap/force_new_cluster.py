@@ -1,89 +1,82 @@
 """--force-new-cluster: turns a member of a larger cluster into a new cluster with only this member.
 
 All entries of the log become committed, and one ConfChangeRemoveNode for each other member is appended and committed.
-This needs no quorum, because the other members are lost for good.
+This needs no quorum, because the other members are lost for good. A learner is promoted first.
 
 Upstream discards entries after the commit index on disk. Here that index may be lower than what was acknowledged to
 clients (see `raft_node`), so all entries are kept: an acknowledged entry must be committed, and one that
 was not may be. Only an entry that removes this member itself is dropped, with all entries after it.
+
+The log also has changes that were refused. So the members are found by a dry run, which then checks the new entries.
 
 Upstream: etcdserver.restartAsStandaloneNode, createConfigChangeEnts.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable
 from typing import Final
 
+from etcdkit.base.invariant import LogRefused
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ConfState, Entry, HardState
-from etcdkit.server.bootstrap.new_cluster import encode_add_node
-from etcdkit.state.members import Member
+from etcdkit.server.bootstrap.recover import Recovered
+from etcdkit.state.apply.membership import apply_change_entry
+from etcdkit.state.members import ClusterMembership, Member
+from etcdkit.state.members.change import add_change, promote_change, remove_change
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 # Upstream's URLs for a member that is missing in its own log. No other member is left that could use them.
 PLACEHOLDER_URLS: Final = ("http://localhost:2380", "http://localhost:7001")
 
 
-class Forced:
-    """The new log of the only remaining member."""
+def force_new_cluster(recovered: Recovered, membership: ClusterMembership) -> None:
+    """Make a restarted member the only voter, on disk and in memory. Raise LogRefused; then nothing is changed.
 
-    def __init__(
-        self, *, kept: Sequence[Entry], appended: list[Entry], hard_state: HardState, discarded_count: int
-    ) -> None:
-        self.kept = kept
-        self.appended = appended  # Invariant: continues `kept`. Must be written together with `hard_state`.
-        self.hard_state = hard_state  # Invariant: all entries are committed.
-        self.discarded_count = discarded_count
-
-
-def force_new_cluster(
-    member_id: int, conf_state: ConfState, entries: Sequence[Entry], hard_state: HardState, *, snapshot_index: int
-) -> Forced:
-    """Return the new log of `member_id`. `conf_state` has the members of the snapshot before the first entry."""
-    kept = _without_own_removal(member_id, entries, hard_state.commit)
-    last_index = kept[-1].index if kept else snapshot_index
-    # The hard state's term may be newer than that of the last entry, for example after a lost election.
-    term = max(hard_state.term, 1)
+    `membership` is that of the snapshot. The dry run changes it.
+    """
+    member_id, hard_state = recovered.member_id, recovered.hard_state
+    kept = _without_own_removal(member_id, recovered.entries, hard_state.commit)
+    _dry_run(membership, kept.conf_changes())
+    last_index = recovered.snapshot.index + len(kept)
+    # The hard state's term may be older than that of the last entry, after a torn write.
+    term = max(hard_state.term, kept.last_id().term, 1)
     appended = [
-        Entry(term, index, ENTRY_CONF_CHANGE, data)
-        for index, data in enumerate(_changes(member_id, _collect_ids(conf_state, kept)), last_index + 1)
+        Entry(term, index, ENTRY_CONF_CHANGE, change.SerializeToString())
+        for index, change in enumerate(_plan_changes(member_id, membership), last_index + 1)
     ]
-    return Forced(
-        kept=kept,
-        appended=appended,
-        hard_state=HardState(term, hard_state.vote, last_index + len(appended)),
-        discarded_count=len(entries) - len(kept),
-    )
+    _dry_run(membership, appended)
+    if not membership.has_voters_of(ConfState([member_id])):
+        why = "its cluster has removed it" if membership.is_removed(member_id) else "its log has not added it yet"
+        raise LogRefused(f"--force-new-cluster cannot make member {member_id:x} a voter: {why}")
+    vote = hard_state.vote if term == hard_state.term else 0
+    recovered.hard_state = HardState(term, vote, last_index + len(appended))
+    recovered.wal.persist(recovered.wal.encode(appended, recovered.hard_state))
+    recovered.discarded_count = len(recovered.entries) - len(kept)
+    recovered.entries = kept
+    recovered.entries.extend(StoredEntries(appended))
+    recovered.is_forced = True
 
 
-def _without_own_removal(member_id: int, entries: Sequence[Entry], commit: int) -> Sequence[Entry]:
-    for position, entry in enumerate(entries):
-        if entry.index > commit and entry.type == ENTRY_CONF_CHANGE:
-            change = raft_pb2.ConfChange.FromString(entry.data)
-            if change.type == raft_pb2.ConfChangeRemoveNode and change.node_id == member_id:
-                return entries[:position]
+def _without_own_removal(member_id: int, entries: StoredEntries, commit: int) -> StoredEntries:
+    for entry in entries.conf_changes():
+        change = raft_pb2.ConfChange.FromString(entry.data)
+        if entry.index > commit and change.type == raft_pb2.ConfChangeRemoveNode and change.node_id == member_id:
+            return entries[: entry.index - entries[0].index]
     return entries
 
 
-def _collect_ids(conf_state: ConfState, entries: Sequence[Entry]) -> set[int]:
-    ids = {*conf_state.voters, *conf_state.learners}
-    for entry in entries:
-        if entry.type != ENTRY_CONF_CHANGE:
-            continue
-        change = raft_pb2.ConfChange.FromString(entry.data)
-        if change.type in (raft_pb2.ConfChangeAddNode, raft_pb2.ConfChangeAddLearnerNode):
-            ids.add(change.node_id)
-        elif change.type == raft_pb2.ConfChangeRemoveNode:
-            ids.discard(change.node_id)
-    return ids
+def _dry_run(membership: ClusterMembership, changes: Iterable[Entry]) -> None:
+    for entry in changes:
+        apply_change_entry(membership, entry, lambda change: ConfState(), mirror=False)
 
 
-def _changes(member_id: int, ids: set[int]) -> list[bytes]:
-    """Return the changes that leave only `member_id`. If it must be added, that is first: there is always a voter."""
-    changes = []
-    if member_id not in ids:
-        changes.append(encode_add_node(Member(id=member_id, peer_urls=PLACEHOLDER_URLS)))
-    return changes + [
-        raft_pb2.ConfChange(id=0, type=raft_pb2.ConfChangeRemoveNode, node_id=other).SerializeToString()
-        for other in sorted(ids - {member_id})
-    ]
+def _plan_changes(member_id: int, membership: ClusterMembership) -> list[raft_pb2.ConfChange]:
+    """Return the changes that leave only `member_id`. It becomes a voter first, so that there always is one."""
+    own = membership.find_member(member_id)
+    removals = [remove_change(other.id) for other in membership.get_members() if other.id != member_id]
+    if own is None:
+        return [add_change(Member(id=member_id, peer_urls=PLACEHOLDER_URLS)), *removals]
+    if own.is_learner:
+        return [promote_change(member_id), *removals]
+    return removals

@@ -27,7 +27,6 @@ from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.pb import etcdserver_pb2, raft_pb2
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.raft.storage import MemoryStorage
-from etcdkit.server.bootstrap.force_new_cluster import force_new_cluster
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
 from etcdkit.server.datadir.act import check_unchanged
@@ -35,11 +34,12 @@ from etcdkit.server.datadir.decide import refuse_missing_log
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.plan import Plan
 from etcdkit.state.apply.past_learners import find_past_learners
+from etcdkit.state.members import ClusterMembership
 from etcdkit.state.members import Member as ClusterMember
 from etcdkit.state.members.membership import PastLearners
 from etcdkit.state.members.roster import merge_rosters
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.storage.backend.bucket_store import BucketStore, ServerBackend
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalContents
@@ -103,6 +103,15 @@ class Recovered:
         storage.recover(self.entries[:committed_count])
         storage.append(list(self.entries[committed_count:]))
         return storage
+
+    def make_membership(self, v2store: V2Store, backend: BucketStore, *, learners_max: int) -> ClusterMembership:
+        """Load the snapshot into an empty `v2store`, and return its membership, for a dry run of the replay."""
+        if not self.snapshot.is_empty():
+            v2store.recovery(self.snapshot.data)
+        membership = ClusterMembership(v2store, backend, learners_max=learners_max)
+        membership.past_learners = self.past_learners
+        membership.recover()
+        return membership
 
     @property
     def is_just_restored(self) -> bool:
@@ -278,20 +287,3 @@ def _finish_new_cluster(wal: Wal, contents: WalContents, metadata: etcdserver_pb
         raise StorageError(f"wal: {wal.directory} was begun by a start that was cut off; remove it and start again")
     contents.hard_state = _write_new_cluster(wal, new_cluster, entries[count:])
     contents.entries = StoredEntries(entries)
-
-
-def force(recovered: Recovered) -> None:
-    """--force-new-cluster: make a restarted member the only one of its cluster, on disk and in memory."""
-    forced = force_new_cluster(
-        recovered.member_id,
-        recovered.snapshot.conf_state,
-        recovered.entries,
-        recovered.hard_state,
-        snapshot_index=recovered.snapshot.index,
-    )
-    recovered.wal.persist(recovered.wal.encode(forced.appended, forced.hard_state))
-    recovered.entries = recovered.entries[: len(forced.kept)]
-    recovered.entries.extend(StoredEntries(forced.appended))
-    recovered.hard_state = forced.hard_state
-    recovered.is_forced = True
-    recovered.discarded_count = forced.discarded_count

@@ -11,7 +11,6 @@ from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.apply import membership as membership_entries
 from etcdkit.state.apply import v2_requests
-from etcdkit.state.members import ClusterMembership
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import decode_entry_data
 from etcdkit.state.v2store import V2Store
@@ -23,12 +22,8 @@ from etcdkit.storage.backend.bucket_store import BucketStore
 def check_no_v2_content(settings: ServerSettings, recovered: Recovered, backend: BucketStore) -> None:
     """Raise StorageError if the v2 store has content of users at the end of the log."""
     store = V2Store()
-    if not recovered.snapshot.is_empty():
-        store.recovery(recovered.snapshot.data)
     # Entries about members count in the store's index, which requests with prevIndex compare.
-    membership = ClusterMembership(store, backend, learners_max=settings.max_learners)
-    membership.past_learners = recovered.past_learners
-    membership.recover()
+    membership = recovered.make_membership(store, backend, learners_max=settings.max_learners)
     for entry in recovered.entries:
         if entry.type != ENTRY_NORMAL:
             membership_entries.apply_change_entry(membership, entry, lambda change: ConfState(), mirror=False)

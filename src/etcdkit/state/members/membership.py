@@ -10,6 +10,7 @@ the v2 store and the memory change.
 Rules
   * a removed id never returns.
   * two members never share a peer URL.
+  * the last voter is never removed.
   * raft's voters and learners are those of this list (`check_voters`).
   * new peer URLs never turn a learner into a voter (up to 3.5.30 they did: etcd pull request 21736).
 
@@ -24,7 +25,14 @@ from enum import Enum
 from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.errors import MemberExist, MemberNotFound, MemberNotLearner, PeerURLExist, TooManyLearners
+from etcdkit.base.errors import (
+    MemberExist,
+    MemberNotEnoughStarted,
+    MemberNotFound,
+    MemberNotLearner,
+    PeerURLExist,
+    TooManyLearners,
+)
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError, LogRefused
 from etcdkit.base.version import CLUSTER_VERSION_UNKNOWN
@@ -172,6 +180,9 @@ class ClusterMembership:
             raise MemberNotFound
         if kind == raft_pb2.ConfChangeUpdateNode:
             self._check_urls_are_free(Member.from_json(change.context), but_for=known.id)
+        elif conf_state_of(self.get_members()).voters == [known.id]:
+            # Raft cannot apply this; upstream panics. It is in the log of a learner that 1.0.0 or earlier has forced.
+            raise MemberNotEnoughStarted
 
     def _check_newcomer(self, known: Member | None, newcomer: Member, verdict: AdditionVerdict | None) -> None:
         if known is not None:

@@ -1,94 +1,175 @@
 """What becomes of a log whose member is to be alone. Against a real one: test_bootstrap_real.py."""
 
-from __future__ import annotations
+from contextlib import closing
 
+import pytest
+
+from etcdkit.base.invariant import LogRefused
 from etcdkit.pb import raft_pb2
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ConfState, Entry, HardState
-from etcdkit.server.bootstrap.force_new_cluster import PLACEHOLDER_URLS, Forced, force_new_cluster
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, HardState, Snapshot
+from etcdkit.server.bootstrap.force_new_cluster import PLACEHOLDER_URLS, force_new_cluster
+from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.state.members import Member
+from etcdkit.state.members.change import add_change, promote_change, remove_change
+from etcdkit.state.members.membership import conf_state_of, make_v2store
+from etcdkit.state.v2store import V2Store
+from etcdkit.storage.backend import Backend
+from etcdkit.storage.wal import Wal, WalSnapshot
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 ME, OTHER, THIRD, LEARNER = 5, 3, 9, 7
-ADD = raft_pb2.ConfChangeAddNode
-ADD_LEARNER = raft_pb2.ConfChangeAddLearnerNode
-REMOVE = raft_pb2.ConfChangeRemoveNode
+PUT = None
 
 
-def change(index: int, kind: raft_pb2.ConfChangeType.ValueType, node_id: int, term: int = 1) -> Entry:
-    data = raft_pb2.ConfChange(id=0, type=kind, node_id=node_id).SerializeToString()
-    return Entry(term, index, ENTRY_CONF_CHANGE, data)
+def member(member_id, *, is_learner=False):
+    return Member(id=member_id, peer_urls=(f"http://m{member_id}:2380",), is_learner=is_learner)
 
 
-FOUNDED = [change(1, ADD, OTHER), change(2, ADD, ME), change(3, ADD, THIRD)]
+def add(member_id, *, is_learner=False):
+    return add_change(member(member_id, is_learner=is_learner))
 
 
-def force(entries: list[Entry], commit: int, *, term: int = 2) -> Forced:
-    return force_new_cluster(ME, ConfState(), entries, HardState(term, 1, commit), snapshot_index=0)
+FOUNDED = [add(OTHER), add(ME), add(THIRD)]
+ADD_ME = add_change(Member(id=ME, peer_urls=PLACEHOLDER_URLS))
 
 
-def appended(forced: Forced) -> list[tuple[int, int, int, int]]:
-    found: list[tuple[int, int, int, int]] = []
-    for entry in forced.appended:
-        made = raft_pb2.ConfChange.FromString(entry.data)
-        found.append((entry.term, entry.index, made.type, made.node_id))
-    return found
+def force_recovered(recovered, folder):
+    with closing(Backend.open(folder)) as backend:
+        force_new_cluster(recovered, recovered.make_membership(V2Store(), backend, learners_max=1))
 
 
-def test_the_others_are_removed_and_all_is_committed() -> None:
-    forced = force([*FOUNDED, Entry(2, 4, data=b"x")], 4)
+@pytest.fixture
+def force(tmp_path):
+    """Force a log of term 2. If `members` are given, it follows a snapshot of them at index 10."""
 
-    assert forced.kept == [*FOUNDED, Entry(2, 4, data=b"x")]
-    assert appended(forced) == [(2, 5, REMOVE, OTHER), (2, 6, REMOVE, THIRD)]
-    assert forced.hard_state == HardState(2, 1, 6)
+    def run(changes, *, commit=None, members=(), term=2):
+        snapshot = Snapshot()
+        with closing(Wal.create(str(tmp_path / "wal"), b"ids")) as wal:
+            if members:
+                snapshot.index, snapshot.term, snapshot.conf_state = 10, 1, conf_state_of(members)
+                snapshot.data = make_v2store(members, [], "3.5.0").dump()
+                wal.persist(wal.encode_snapshot(WalSnapshot(10, 1, snapshot.conf_state)))
+            entries = [
+                Entry(2, index, ENTRY_CONF_CHANGE, change.SerializeToString()) if change else Entry(2, index, data=b"x")
+                for index, change in enumerate(changes, snapshot.index + 1)
+            ]
+            hard_state = HardState(term, 1 if term else 0, commit or snapshot.index + len(entries))
+            wal.persist(wal.encode(entries, hard_state))
+            recovered = Recovered(
+                member_id=ME,
+                cluster_id=1,
+                wal=wal,
+                snapshotter=None,
+                snapshot=snapshot,
+                hard_state=hard_state,
+                entries=StoredEntries(entries),
+                v2store=V2Store(),
+                is_new=False,
+            )
+            force_recovered(recovered, tmp_path / "store")
+        return recovered
+
+    return run
 
 
-def test_an_entry_that_may_have_been_acknowledged_is_kept() -> None:
+def changes_of(forced):
+    return [raft_pb2.ConfChange.FromString(entry.data) if entry.type else PUT for entry in forced.entries]
+
+
+def test_the_others_are_removed_and_all_is_committed(force):
+    forced = force([*FOUNDED, PUT], term=3)
+
+    assert changes_of(forced) == [*FOUNDED, PUT, remove_change(OTHER), remove_change(THIRD)]
+    assert [(entry.term, entry.index) for entry in forced.entries[4:]] == [(3, 5), (3, 6)]
+    assert forced.hard_state == HardState(3, 1, 6)
+
+
+def test_an_entry_that_may_have_been_acknowledged_is_kept(force):
     """The commit index on disk lags behind what clients were told."""
-    forced = force([*FOUNDED, Entry(2, 4, data=b"x")], 3)
+    forced = force([*FOUNDED, PUT], commit=3)
 
-    assert [entry.index for entry in forced.kept] == [1, 2, 3, 4] and forced.discarded_count == 0
-    assert [entry.index for entry in forced.appended] == [5, 6]
-
-
-def test_a_removal_of_this_member_that_may_not_be_is_dropped() -> None:
-    forced = force([*FOUNDED, change(4, REMOVE, ME), Entry(2, 5, data=b"x")], 3)
-
-    assert [entry.index for entry in forced.kept] == [1, 2, 3] and forced.discarded_count == 2
-    assert appended(forced) == [(2, 4, REMOVE, OTHER), (2, 5, REMOVE, THIRD)]
+    assert changes_of(forced) == [*FOUNDED, PUT, remove_change(OTHER), remove_change(THIRD)]
+    assert forced.discarded_count == 0
 
 
-def test_members_of_the_snapshot_and_learners_count_and_the_removed_do_not() -> None:
-    conf_state = ConfState([OTHER, ME], [LEARNER])
-    entries = [change(11, ADD_LEARNER, THIRD, 3), change(12, REMOVE, OTHER, 3)]
+def test_terms_do_not_fall_after_a_torn_write(force):
+    forced = force([*FOUNDED, PUT], commit=3, term=1)
 
-    forced = force_new_cluster(ME, conf_state, entries, HardState(3, 0, 12), snapshot_index=10)
-
-    assert appended(forced) == [(3, 13, REMOVE, LEARNER), (3, 14, REMOVE, THIRD)]
+    assert forced.hard_state == HardState(2, 0, 6) and forced.entries[-1].term == 2
 
 
-def test_a_log_that_ends_with_its_snapshot_goes_on_behind_it() -> None:
-    forced = force_new_cluster(ME, ConfState([OTHER, ME]), [], HardState(3, 0, 10), snapshot_index=10)
+def test_a_removal_of_this_member_that_may_not_be_is_dropped(force):
+    forced = force([*FOUNDED, remove_change(ME), PUT], commit=3)
 
-    assert appended(forced) == [(3, 11, REMOVE, OTHER)]
-
-
-def test_who_is_alone_stays_as_it_is() -> None:
-    forced = force([change(1, ADD, ME)], 1)
-
-    assert (forced.appended, forced.hard_state) == ([], HardState(2, 1, 1))
+    assert changes_of(forced) == [*FOUNDED, remove_change(OTHER), remove_change(THIRD)]
+    assert forced.discarded_count == 2 and forced.hard_state.commit == 5
 
 
-def test_a_member_that_its_log_does_not_know_is_added() -> None:
+def test_members_of_the_snapshot_and_learners_count_and_the_removed_do_not(force):
+    members = [member(OTHER), member(ME), member(LEARNER, is_learner=True)]
+
+    forced = force([add(THIRD), remove_change(OTHER)], members=members)
+
+    assert changes_of(forced)[2:] == [remove_change(LEARNER), remove_change(THIRD)]
+    assert list(forced.entries.indexes()) == [11, 12, 13, 14]
+
+
+def test_a_log_that_ends_with_its_snapshot_goes_on_behind_it(force):
+    forced = force([], members=[member(OTHER), member(ME)])
+
+    assert changes_of(forced) == [remove_change(OTHER)] and forced.entries[0].index == 11
+
+
+def test_who_is_alone_stays_as_it_is(force):
+    forced = force([add(ME)])
+
+    assert (changes_of(forced), forced.hard_state) == ([add(ME)], HardState(2, 1, 1))
+
+
+def test_a_member_that_its_log_does_not_know_is_added(force):
     """It has joined, and was not told anything yet."""
-    forced = force_new_cluster(ME, ConfState(), [], HardState(), snapshot_index=0)
+    forced = force([], term=0)
 
-    assert appended(forced) == [(1, 1, ADD, ME)]
-    made = raft_pb2.ConfChange.FromString(forced.appended[0].data)
-    assert Member.from_json(made.context).peer_urls == PLACEHOLDER_URLS
-    assert forced.hard_state == HardState(1, 0, 1)
+    assert (changes_of(forced), forced.hard_state) == ([ADD_ME], HardState(1, 0, 1))
 
 
-def test_a_member_that_a_copy_of_the_log_does_not_know_is_added_before_the_others_go() -> None:
+def test_a_member_that_a_copy_of_the_log_does_not_know_is_added_before_the_others_go(force):
     """`etcdctl backup` gives the copy a new id; without any voter nothing could be committed."""
-    forced = force_new_cluster(ME, ConfState([OTHER]), [], HardState(2, 0, 10), snapshot_index=10)
+    assert changes_of(force([], members=[member(OTHER)])) == [ADD_ME, remove_change(OTHER)]
 
-    assert appended(forced) == [(2, 11, ADD, ME), (2, 12, REMOVE, OTHER)]
+
+@pytest.mark.parametrize(
+    ("changes", "members"),
+    [
+        ([], [member(OTHER), member(ME, is_learner=True)]),
+        ([add(OTHER), add(ME, is_learner=True)], []),
+        ([add(OTHER), add(ME, is_learner=True), add(ME)], []),
+        ([add(OTHER), add(ME, is_learner=True), add(LEARNER, is_learner=True)], []),
+        ([add(THIRD), add(OTHER), add(ME, is_learner=True), remove_change(THIRD), remove_change(OTHER)], []),
+    ],
+    ids=["in the snapshot", "in the log", "refused as a voter", "a refused second learner", "forced by 1.0.0"],
+)
+def test_a_learner_is_promoted_before_the_voters_go(force, changes, members):
+    assert changes_of(force(changes, members=members)) == [*changes, promote_change(ME), remove_change(OTHER)]
+
+
+def test_a_promoted_learner_is_not_promoted_again(force):
+    changes = [add(OTHER), add(ME, is_learner=True), promote_change(ME)]
+
+    assert changes_of(force(changes, commit=2)) == [*changes, remove_change(OTHER)]
+
+
+@pytest.mark.parametrize(
+    ("changes", "why"),
+    [
+        ([*FOUNDED, remove_change(ME)], "its cluster has removed it"),
+        ([add_change(Member(id=OTHER, peer_urls=PLACEHOLDER_URLS[:1]))], "its log has not added it yet"),
+    ],
+)
+def test_a_member_that_cannot_become_a_voter_keeps_its_log(force, tmp_path, changes, why):
+    with pytest.raises(LogRefused, match=why):
+        force(changes)
+
+    wal, contents = Wal.open(str(tmp_path / "wal"), WalSnapshot())
+    wal.close()
+    assert len(contents.entries) == len(changes)

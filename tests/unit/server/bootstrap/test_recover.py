@@ -13,13 +13,14 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster
-from etcdkit.server.bootstrap.recover import Recovered, check_backend, commit_applied, force, recover
+from etcdkit.server.bootstrap.recover import Recovered, check_backend, commit_applied, recover
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.members import Member as ClusterMember
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal
 from tests.unit.event_loop import run
+from tests.unit.server.bootstrap.test_force_new_cluster import force_recovered
 from tests.unit.server.member_on_disk import IDENTITY, open_member
 
 MEMBER_ID = compute_member_id(IDENTITY.initial_advertise_peer_urls, IDENTITY.initial_cluster_token)
@@ -133,7 +134,7 @@ def test_one_of_three_is_not_alone_until_it_is_forced(tmp_path: Path) -> None:
     )
 
     forced = recover(plan_start(folders), IDENTITY_OF_THREE)
-    force(forced)
+    force_recovered(forced, tmp_path / "store")
     forced.wal.close()
     again = recover(plan_start(folders), IDENTITY_OF_THREE)
     again.wal.close()
@@ -146,7 +147,7 @@ def test_to_force_is_nothing_to_a_member_that_is_alone(tmp_path: Path) -> None:
     new = recover_and_close(tmp_path)
 
     forced = recover(plan_start(folders_in(tmp_path)), IDENTITY)
-    force(forced)
+    force_recovered(forced, tmp_path / "store")
     forced.wal.close()
 
     assert (forced.entries, forced.hard_state, forced.is_alone) == (new.entries, new.hard_state, True)

@@ -10,6 +10,7 @@ import pytest
 from etcdkit.base.errors import (
     EtcdError,
     MemberExist,
+    MemberNotEnoughStarted,
     MemberNotFound,
     MemberNotLearner,
     PeerURLExist,
@@ -183,7 +184,8 @@ def taken(*urls: str, member_id: int = 3, is_learner: bool = False) -> ConfChang
         (promote_change(ONE.id), MemberNotLearner),
         (promote_change(3), MemberNotFound),
         (promote_change(TWO.id), MemberNotFound),
-        (remove_change(ONE.id), None),
+        (remove_change(LEARNER.id), None),
+        (remove_change(ONE.id), MemberNotEnoughStarted),  # the last voter
         (remove_change(3), MemberNotFound),
         (remove_change(TWO.id), MemberNotFound),
         (update_change(ONE.id, ("http://a:1", "http://new:1")), None),
