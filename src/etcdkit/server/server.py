@@ -433,7 +433,9 @@ class Server:
         self._periodic.stop()
         self.upkeep.stop()
         await self._wait_quiet()
+        self.raft_loop.stop()
         await self.peers.network.close()
+        await self.tasks.close()  # those that began meanwhile, such as a snapshot for a follower
 
     async def _wait_quiet(self) -> None:
         loop, raft_loop = self.environment.loop, self.raft_loop

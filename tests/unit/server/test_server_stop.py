@@ -14,7 +14,7 @@ from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import LEADERLESS_ELECTIONS_MAX
 from etcdkit.state.request import proposal as kinds
 from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import PEER_URL, open_member
+from tests.unit.server.member_on_disk import PEER_URL, RecordingNetwork, open_member
 
 
 def test_watchers_get_changes_in_order(tmp_path: Path) -> None:
@@ -118,6 +118,42 @@ def test_a_stop_waits_for_the_last_writes(tmp_path: Path) -> None:
 
     run(first_run())
     run(second_run())
+
+
+def test_nothing_runs_on_the_closed_files(tmp_path: Path) -> None:
+    steps: list[str] = []
+
+    async def scenario() -> None:
+        async with open_member(tmp_path) as member:
+            await member.elect()
+            await member.put(1)
+        member.backend._next_reader_check = 0.0  # as every 10 seconds: the next turn would use LMDB
+        member.raft_loop.schedule()  # as the backend's thread does after the last commit
+        member.raft_loop.guard(lambda: steps.append("a timer of a read or a watch"))
+        for _ in range(3):
+            await asyncio.sleep(0)
+
+        assert not member.fatal.done(), member.fatal.result()
+        assert steps == []
+
+    run(scenario())
+
+
+def test_a_task_that_begins_during_the_stop_ends_before_the_files_close(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        tasks: list[asyncio.Task[None]] = []
+
+        class LateNetwork(RecordingNetwork):
+            async def close(self) -> None:
+                tasks.append(member.tasks.start(asyncio.sleep(3600)))
+                await super().close()
+
+        async with open_member(tmp_path, network_type=LateNetwork) as member:
+            await member.elect()
+
+        assert [task.cancelled() for task in tasks] == [True]
+
+    run(scenario())
 
 
 # -- membership

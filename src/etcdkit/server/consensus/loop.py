@@ -124,6 +124,7 @@ class RaftLoop:
         self._wants_campaign = False
         self._looks_again = False  # a timer is set to check whether the backend is still congested
         self.has_failed = False
+        self._is_stopped = False
         self._early_failure: BaseException | None = None  # before `start`
 
     def start(
@@ -143,6 +144,10 @@ class RaftLoop:
         self._network = network
         self._snapshots = snapshots
         self.schedule()
+
+    def stop(self) -> None:
+        """Run no further step, because the files are about to close. Timers and threads may still ask for one."""
+        self._is_stopped = True
 
     # -- in
 
@@ -253,7 +258,7 @@ class RaftLoop:
 
     def guard(self, step: Callable[[], None]) -> None:
         """Run `step`; any exception stops the member."""
-        if self.has_failed:
+        if self.has_failed or self._is_stopped:
             return
         try:
             step()
