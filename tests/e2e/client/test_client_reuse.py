@@ -9,12 +9,14 @@ from math import inf
 
 import pytest
 
-from etcdkit import Client
-from etcdkit.client.rpc import pool
+from etcdkit import Client, EtcdError, OutcomeUnknown
+from etcdkit.client.rpc import method, pool
 from etcdkit.client.sync import connections
 from etcdkit.client.sync.connections import IDLE_CLIENTS_MAX, IDLE_THREADS_MAX
+from etcdkit.pb import rpc_pb2
 from etcdkit.testing import EtcdServer, Link
 from etcdkit.transport.grpc import dial
+from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.patience import PATIENCE_SECONDS, wait_until
 
 
@@ -113,8 +115,9 @@ def test_a_write_notices_that_the_member_has_closed_the_connection(monkeypatch):
         assert in_thread(client.put, "a", "2") == revision + 1
 
 
-def test_a_write_avoids_a_connection_that_has_gone_silent(etcd_env, monkeypatch):
-    monkeypatch.setattr(pool, "PING_AFTER_SECONDS", 0)
+@pytest.mark.parametrize("ping_after", [0, inf])
+def test_a_write_avoids_a_connection_that_has_gone_silent(etcd_env, monkeypatch, ping_after):
+    monkeypatch.setattr(pool, "PING_AFTER_SECONDS", ping_after)
     with (
         Link(etcd_env.endpoint) as link,
         Client([link.endpoint, etcd_env.endpoint], timeout=PATIENCE_SECONDS) as client,
@@ -125,6 +128,52 @@ def test_a_write_avoids_a_connection_that_has_gone_silent(etcd_env, monkeypatch)
         for _ in range(4):
             in_thread(client.put, "a", "1")
         assert client.get("a").version == 8
+
+
+def test_a_write_is_not_sent_to_the_only_member_while_it_hangs(monkeypatch):
+    monkeypatch.setattr(pool, "PING_AFTER_SECONDS", inf)
+    with EtcdServer() as server, server.client(timeout=PATIENCE_SECONDS) as client:
+        in_thread(client.put, "a", "1")
+        server.pause()
+        with pytest.raises(EtcdError) as caught:
+            in_thread(lambda: client.put("a", "2", timeout=0.3))
+        server.resume()
+
+        assert not isinstance(caught.value, OutcomeUnknown)
+        in_thread(client.put, "a", "3")
+        assert client.get("a").version == 2
+
+
+@pytest.mark.parametrize(
+    ("calls", "count"),
+    [("get get compare", 0), ("put put put", 1), ("get put get put", 1), ("delete", 1), ("grant", 1)],
+)
+def test_only_the_first_write_of_a_thread_costs_a_ping(client, sockets, monkeypatch, calls, count):
+    pings, check_alive = [], BlockingChannel.check_alive
+    monkeypatch.setattr(BlockingChannel, "check_alive", lambda *given: pings.append(check_alive(*given)))
+    monkeypatch.setattr(pool, "PING_AFTER_SECONDS", inf)
+    work = {
+        "get": lambda: client.get("a"),
+        "compare": lambda: client.call(method.KV_TXN_READ, rpc_pb2.TxnRequest()),
+        "put": lambda: client.put("a", "1"),
+        "delete": lambda: client.delete("a"),
+        "grant": lambda: client.call(method.LEASE_GRANT, rpc_pb2.LeaseGrantRequest(TTL=60)),
+    }
+
+    for _ in range(3):  # the first thread makes the connection
+        in_thread(lambda: [work[name]() for name in calls.split()])
+
+    assert (len(pings), len(sockets)) == (2 * count, 1)
+
+
+def test_a_login_leaves_no_connection_open(sockets):
+    with EtcdServer(root_password="secret") as server, server.client(timeout=PATIENCE_SECONDS) as client:
+        sockets.clear()
+        client.get("a")
+        assert len(sockets) == 2
+        wait_until(lambda: count_open(sockets) == 1)
+        client.put("a", "1")
+        assert len(sockets) == 2
 
 
 GREENLETS = """

@@ -73,7 +73,8 @@ class AsyncSharedLogin(AsyncLogin):
 
     async def _log_in(self, home: object, attempt: _Attempt, client: AsyncCaller, stopping: AsyncFlag) -> None:
         try:
-            # sync: client = self._connections.current()  # each thread has its own
+            # sync: # This thread's own connections. They end with it: there may be no next thread to use them.
+            # sync: client = self._connections.current(is_exposed=True)
             if self.token is None and not attempt.pool.is_over:
                 await client.authenticate(self._seconds)
         except EtcdError as error:

@@ -309,6 +309,8 @@ class AsyncCaller:
             connection, token = (
                 (await self.connected(deadline), b"") if is_login else await self._prepare(deadline, is_call=True)
             )
+            # sync: while target.is_write and not is_login and not connection.is_ready_for_write(deadline):
+            # sync:     connection, token = self._prepare(deadline, is_call=True)
         except EtcdError as error:
             error.is_unsent = True
             raise

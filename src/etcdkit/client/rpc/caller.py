@@ -293,6 +293,8 @@ class Caller:
         is_login = target is method.AUTH_AUTHENTICATE
         try:
             connection, token = (self.connected(deadline), b"") if is_login else self._prepare(deadline, is_call=True)
+            while target.is_write and not is_login and not connection.is_ready_for_write(deadline):
+                connection, token = self._prepare(deadline, is_call=True)
         except EtcdError as error:
             error.is_unsent = True
             raise

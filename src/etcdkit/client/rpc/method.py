@@ -35,6 +35,11 @@ class Method(Generic[Answer]):
         self.is_hedged = is_hedged
         self.needs_leader = path in _PROPOSALS
 
+    @property
+    def is_write(self) -> bool:
+        """Whether it goes through the log, or must not be repeated."""
+        return self.needs_leader or not self.repeatable
+
 
 def method_of(name: str, answer: type[Answer]) -> Method[Answer]:
     spec = RPC_BY_NAME[name]

@@ -33,13 +33,14 @@ CANCELLATION: Final = BaseException
 class Connection:
     """One endpoint and its channel. `place`: where it stands in the client's list."""
 
-    __slots__ = ("place", "endpoint", "channel", "is_over", "is_passed_on", "_is_doubtful", "_used_at")
+    __slots__ = ("place", "endpoint", "channel", "is_over", "is_passed_on", "needs_ping", "_is_doubtful", "_used_at")
 
     def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
         self.place = place
         self.endpoint = endpoint
         self.is_over = False  # the client has ended it, so its failures say nothing about the member
         self.is_passed_on = False  # from another thread, and not checked since
+        self.needs_ping = False  # before a write: it is from another thread, and has answered no ping since
         self._is_doubtful = False
         self._used_at = time.monotonic()
         self.channel = BlockingChannel(
@@ -62,7 +63,7 @@ class Connection:
             self._is_doubtful |= time.monotonic() - self._used_at > PING_AFTER_SECONDS
             self.is_passed_on, self._used_at = False, time.monotonic()
         if self._is_doubtful:
-            self._is_doubtful = False
+            self._is_doubtful = self.needs_ping = False
             left = inf if deadline is None else deadline - time.monotonic()
             self.channel.check_alive(min(ANSWER_SECONDS, left / 2))  # the rest is for another connection
         now = time.monotonic()
@@ -70,6 +71,16 @@ class Connection:
             self._notice_loss()
         self._used_at = now
         return self.channel.is_connected
+
+    def is_ready_for_write(self, deadline: float | None) -> bool:
+        """Return whether a ready connection may get a write. If its member hangs, the write could not be repeated.
+
+        A new connection has the member's greeting as proof. One of an ended thread must answer a ping instead.
+        """
+        if not self.needs_ping:
+            return True
+        self.doubt()
+        return self.is_ready(deadline)
 
     def attempts(self, deadline: float | None) -> Iterator[Attempt]:
         """Yield the attempts to connect. They wait for the server's first bytes: without these, a call that is lost
@@ -136,7 +147,7 @@ class Pool:
         """Prepare the connections for another thread. Return how many are open."""
         connected = self._connected()
         for connection in connected:
-            connection.is_passed_on = True
+            connection.is_passed_on = connection.needs_ping = True
             connection.channel.close_when_collected()
         return len(connected)
 

@@ -4,6 +4,7 @@ Rules
   * A thread or greenlet has its connections to itself, from its first call to its end. So a call needs no mutex.
   * Then the next thread gets them, and checks each before its first use. Many servers start a thread for each request.
   * Connections that the program has seen as `client.rpc` are never passed on: it may still use them.
+  * Nor are those of a login: in a program with one thread, they would stay open without a use.
 """
 
 from __future__ import annotations

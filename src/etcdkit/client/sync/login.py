@@ -73,7 +73,8 @@ class SharedLogin(Login):
 
     def _log_in(self, home: object, attempt: _Attempt, client: Caller, stopping: Flag) -> None:
         try:
-            client = self._connections.current()  # each thread has its own
+            # This thread's own connections. They end with it: there may be no next thread to use them.
+            client = self._connections.current(is_exposed=True)
             if self.token is None and not attempt.pool.is_over:
                 client.authenticate(self._seconds)
         except EtcdError as error:
