@@ -15,6 +15,7 @@ from etcdkit.admin.access import DEFAULT_LOG, AdminLog
 from etcdkit.admin.advice import check_not_left_behind, report_of
 from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.errors import AdminError, InvalidDatabase, InvalidSetting, reason_of
+from etcdkit.admin.later_requests import find_later_requests
 from etcdkit.admin.point_in_time import PointInTime, check_is_whole, snapshot_at
 from etcdkit.base.file_digest import has_digest, matches_digest
 from etcdkit.base.invariant import StorageError
@@ -113,6 +114,9 @@ def restore(
         report = _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log)
         log.step("restored snapshot", places)
     report.uncertain += archive_log.warnings
+    if later := find_later_requests(source, settings.from_wal_dir):
+        log.warn(later.warning)
+        (report.missing if later.is_certain else report.uncertain).append(later.warning)
     if settings.skip_hash_check and os.path.isfile(source) and not _is_verified(Path(source)):
         report.uncertain.append("all keys: the snapshot has no hash, or does not match it")
     return report

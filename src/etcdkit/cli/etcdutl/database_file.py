@@ -1,15 +1,18 @@
-"""Checks of a database file that the user names, before it is opened."""
+"""Checks of a database file that the user names."""
 
 from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from importlib.util import find_spec
 from pathlib import Path
 
 from etcdkit.admin.advice import check_not_left_behind
 from etcdkit.admin.errors import file_errors, reason_of
+from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import PANICKED, Exit
 from etcdkit.cli.common.lock_wait import wait_unlocked
+from etcdkit.cli.common.output import print_error
 
 
 def wait_closed(path: str, seconds_max: float | None) -> None:
@@ -37,3 +40,16 @@ def check_exists(path: str) -> None:
     check_not_left_behind(path)
     with file_errors(path, "stat"):
         os.stat(path)
+
+
+def warn_of_later_requests(path: str, wal_dir: str = "") -> None:
+    """For commands that only describe a file: warn if it is a member's, and the log proves that it is out of date."""
+    names = {os.path.basename(path), os.path.basename(os.path.realpath(path))}
+    if "db" not in names or find_spec("lmdb") is None:
+        return
+    # Imported here: `snapshot status` needs none of the server's libraries for a snapshot.
+    from etcdkit.admin.later_requests import find_later_requests
+
+    later = find_later_requests(path, wal_dir)
+    if later and later.is_certain:
+        print_error(f"Warning: {safe_text(later.warning)}\n")

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from etcdkit.cli.common.output import print_error
+from etcdkit.cli.etcdutl.database_file import warn_of_later_requests
 from etcdkit.server.datadir.decide import refuse_missing_log
 from etcdkit.server.datadir.inspect import inspect, open_reader
 from etcdkit.server.datadir.layout import DataDir
@@ -23,6 +24,7 @@ def open_keys(path: str, wal_dir: str = "") -> Iterator[Source]:
     if not Path(path).is_dir():
         with open_file(Path(path)) as reader:
             yield reader
+        warn_of_later_requests(path, wal_dir)  # only now: LMDB must not open a file twice in a process
         return
     data_dir = DataDir.from_flags(path, wal_dir)
     facts = inspect(data_dir)

@@ -12,7 +12,7 @@ from etcdkit.cli.common.exits import BAD_ARGS, Exit, command_text
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.session import CommandSession
-from etcdkit.cli.etcdutl.database_file import check_exists
+from etcdkit.cli.etcdutl.database_file import check_exists, warn_of_later_requests
 from etcdkit.cli.etcdutl.session import OfflineSession
 
 if TYPE_CHECKING:
@@ -50,6 +50,7 @@ def run_status(session: CommandSession) -> None:
     check_exists(session.words[0])
     printer.snapshot_status(snapshot_status(session.words[0], session.behavior))
     printer.flush()
+    warn_of_later_requests(session.words[0])
 
 
 def run_restore(session: CommandSession) -> None:
