@@ -33,9 +33,17 @@ def is_on_volume(folder: Path) -> bool:
     return folder.stat().st_dev != ROOT.stat().st_dev and not os.statvfs(folder).f_flag & os.ST_RDONLY
 
 
+def read_mounts(name: str) -> list[bytes]:
+    """Without the list, a member could start empty beside its data, or on a volume that no later container gets."""
+    try:
+        return Path("/proc/self", name).read_bytes().splitlines()
+    except OSError as error:
+        sys.exit(f"etcd: cannot find the volumes: {error.filename}: {error.strerror}; set data-dir to an absolute path")
+
+
 def is_mounted_by_user(folder: Path) -> bool:
     """For the image's VOLUME, a runtime otherwise mounts a folder with a random name, which no later container gets."""
-    mounts = [line.split() for line in Path("/proc/self/mountinfo").read_bytes().splitlines()]
+    mounts = [line.split() for line in read_mounts("mountinfo")]
     sources = [fields[3] for fields in mounts if fields[4] == bytes(folder)]
     return bool(sources) and not re.search(rb"/[0-9a-f]{64}(/|$)", sources[-1])
 
@@ -108,7 +116,7 @@ def find_unused_data(data_dir: Path) -> list[Path]:
     Those next to `data_dir` do not count: they belong to other members, or were moved aside to replace this one.
     """
     found = set()
-    for line in Path("/proc/self/mounts").read_bytes().splitlines():
+    for line in read_mounts("mounts"):
         mount = os.fsdecode(re.sub(rb"\\([0-7]{3})", lambda code: bytes([int(code[1], 8)]), line.split()[1]))
         if ROOT in Path(mount).parents and is_on_volume(Path(mount)):
             for pattern in ("member/snap", "*/member/snap"):

@@ -6,6 +6,8 @@ reads diagnostics from /proc, and works without them, is not here.
 A Python that was built for an old C library, such as conda-forge's, lacks some names even on Linux. So a function is
 looked up before its use, and Linux's constants are numbers here.
 
+A call that only tunes or measures something raises no error: an emulator or a filter of system calls may refuse it.
+
 Clients import this module for `fsync`, also on Windows, so the import must stay cheap and portable.
 """
 
@@ -31,12 +33,15 @@ IS_LINUX: Final = sys.platform == "linux"
 IS_MACOS: Final = sys.platform == "darwin"
 # The errors of a call that this kernel or file system does not have.
 NOT_SUPPORTED: Final = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP, errno.ENOTSUP, errno.ENOLCK)
+# The same, and the errors of a call that a filter of system calls, or a security module, forbids.
+REFUSED: Final = (*NOT_SUPPORTED, errno.EPERM, errno.EACCES)
 # Linux has the same numbers on all processors.
 _F_OFD_SETLK: Final = 37
 _F_SETPIPE_SZ: Final = 1031
 _MADV_NORMAL: Final = 0
 _MADV_RANDOM: Final = 1
 _POSIX_FADV_WILLNEED: Final = 3
+_PR_SET_DUMPABLE: Final = 4
 _RUSAGE_THREAD: Final = 1
 _SYNC_FILE_RANGE_WRITE: Final = 2
 _TCP_KEEPIDLE: Final = 4
@@ -160,7 +165,11 @@ def take_ofd_lock(fd: int, *, is_shared: bool) -> None:
 def send_file(target_fd: int, source_fd: int, offset: int, size_bytes: int) -> int:
     """Send at most this range of a file; return how many bytes were sent."""
     if IS_LINUX and hasattr(os, "sendfile"):
-        return os.sendfile(target_fd, source_fd, offset, size_bytes)
+        try:
+            return os.sendfile(target_fd, source_fd, offset, size_bytes)
+        except OSError as error:
+            if error.errno not in REFUSED:
+                raise
     return os.write(target_fd, os.pread(source_fd, min(size_bytes, _COPY_BYTES_MAX), offset))
 
 
@@ -178,32 +187,37 @@ def open_in_memory(name: str) -> IO[bytes]:
 # -- sockets
 
 
+def tune_socket(sock: socket.socket, level: int, option: int, value: int) -> None:
+    """Set an option that the socket also works without."""
+    with suppress(OSError):
+        sock.setsockopt(level, option, value)
+
+
 def set_keepalive(sock: socket.socket, seconds: int) -> None:
     """Send TCP keep-alive probes after this idle time, and at this interval. The fallback keeps the system's times."""
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    tune_socket(sock, socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     if IS_LINUX:
-        sock.setsockopt(socket.IPPROTO_TCP, _TCP_KEEPIDLE, seconds)
-        sock.setsockopt(socket.IPPROTO_TCP, _TCP_KEEPINTVL, seconds)
+        tune_socket(sock, socket.IPPROTO_TCP, _TCP_KEEPIDLE, seconds)
+        tune_socket(sock, socket.IPPROTO_TCP, _TCP_KEEPINTVL, seconds)
 
 
 def set_user_timeout(sock: socket.socket, milliseconds: int) -> None:
     """Close the connection if sent data is not acknowledged in this time. The fallback keeps the system's time."""
     if IS_LINUX:
-        sock.setsockopt(socket.IPPROTO_TCP, _TCP_USER_TIMEOUT, milliseconds)
+        tune_socket(sock, socket.IPPROTO_TCP, _TCP_USER_TIMEOUT, milliseconds)
 
 
 def limit_unsent_bytes(sock: socket.socket, size_bytes: int) -> None:
     """Let the kernel hold about so much data that it has not sent yet. The fallback keeps the system's limit."""
     if _TCP_NOTSENT_LOWAT is not None:
-        with suppress(OSError):  # a unix socket
-            sock.setsockopt(socket.IPPROTO_TCP, _TCP_NOTSENT_LOWAT, size_bytes)
+        tune_socket(sock, socket.IPPROTO_TCP, _TCP_NOTSENT_LOWAT, size_bytes)
 
 
 def find_port_owners(ports: Set[int], pids: Mapping[str, int]) -> dict[int, str]:
     """Return, by TCP port of 127.0.0.1, which of the processes has the socket. No entry if none of them has."""
     if not IS_LINUX:
         return {port: name for name, pid in pids.items() for port in _list_ports_by_lsof(pid) if port in ports}
-    with open("/proc/net/tcp") as table:
+    with open("/proc/self/net/tcp") as table:  # systemd's ProcSubset=pid hides /proc/net
         # Local port and inode. The bytes of the address are in reverse order.
         found = re.findall(r"(?m)^ *\d+: 0100007F:(\w{4}) (?:\S+ +){7}(\d+)", table.read())
     sockets = {f"socket:[{inode}]": int(port, 16) for port, inode in found if int(port, 16) in ports}
@@ -227,23 +241,68 @@ def _list_ports_by_lsof(pid: int) -> list[int]:
 # -- processes
 
 
+def lower_priority(steps: int) -> None:
+    """Raise the nice value of this process, if that is allowed. The process must have only one thread.
+
+    A forked child makes the call, because systemd's `SystemCallFilter=~@resources` kills the caller. A process cannot
+    ask what its filter allows, and the usual filters of containers allow the call.
+    """
+    pid = os.getpid()
+    with suppress(OSError):
+        if child := os.fork():
+            os.waitpid(child, 0)
+            return
+        try:
+            if IS_LINUX:
+                import ctypes
+
+                ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, ctypes.c_ulong(0))  # If it is killed, it leaves no core dump.
+            os.setpriority(os.PRIO_PROCESS, pid, os.getpriority(os.PRIO_PROCESS, pid) + steps)
+        finally:
+            os._exit(0)
+
+
+def read_soft_limit(which: int) -> int | None:
+    """Return a resource limit of this process; None if there is none, or the system does not tell."""
+    try:
+        soft, _ = resource.getrlimit(which)
+    except (OSError, ValueError):
+        return None
+    return None if soft == resource.RLIM_INFINITY else soft
+
+
 def count_major_faults() -> int:
     """Return how often this thread has waited for a page from disk. The fallback counts all threads."""
-    return resource.getrusage(_RUSAGE_THREAD if IS_LINUX else resource.RUSAGE_SELF).ru_majflt
+    usage = _read_thread_usage()
+    return usage.ru_majflt if usage else 0
 
 
 def count_disk_input() -> int:
     """Return a number that grows when this thread starts a disk read, or waits for a mapped page."""
-    usage = resource.getrusage(_RUSAGE_THREAD if IS_LINUX else resource.RUSAGE_SELF)
-    return usage.ru_inblock + usage.ru_majflt
+    usage = _read_thread_usage()
+    return usage.ru_inblock + usage.ru_majflt if usage else 0
+
+
+def _read_thread_usage() -> resource.struct_rusage | None:
+    try:
+        return resource.getrusage(_RUSAGE_THREAD if IS_LINUX else resource.RUSAGE_SELF)
+    except (OSError, ValueError):
+        return None
 
 
 def count_usable_cores() -> int:
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    if hasattr(os, "sched_getaffinity"):
+        with suppress(OSError):
+            return len(os.sched_getaffinity(0))
+    return os.cpu_count() or 1
 
 
-def count_open_files() -> int:
-    return len(os.listdir("/proc/self/fd" if IS_LINUX else "/dev/fd"))
+def count_open_files() -> int | None:
+    """Return None if the system does not tell."""
+    try:
+        return len(os.listdir("/proc/self/fd" if IS_LINUX else "/dev/fd"))
+    except OSError:
+        return None
 
 
 def list_linux_signals() -> list[int]:

@@ -139,7 +139,7 @@ def run(reader: BackendReader, descriptor: int, is_native: bool, announce: Calla
 
 
 def export(parent: Parent, reader: BackendReader, descriptor: int) -> None:
-    os.nice(NICENESS)
+    system.lower_priority(NICENESS)
     run(reader, descriptor, parent.receive(), parent.answer)
     reader.version.close()
     parent.answer("done")

@@ -153,6 +153,7 @@ class Listener:
                 sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
             if family == socket.AF_INET6:
                 sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0 if self._is_everywhere else 1)
+            # Not optional: libuv sets it, too, and drops each connection for which that fails.
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             system.set_keepalive(sock, TCP_KEEPALIVE_SECONDS)
             sock.bind(address)

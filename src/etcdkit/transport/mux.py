@@ -24,6 +24,7 @@ import sys
 from collections.abc import Callable
 from typing import Final, Protocol
 
+from etcdkit.base import system
 from etcdkit.base.log import log_warn
 from etcdkit.transport.tls import TlsServer
 
@@ -50,8 +51,8 @@ class ProtocolServer(Protocol):
 
 def descriptor_limit(reserved: int) -> int:
     """Return the first file descriptor that no connection may have, `reserved` below the process's limit."""
-    soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft == resource.RLIM_INFINITY:
+    soft = system.read_soft_limit(resource.RLIMIT_NOFILE)
+    if soft is None:
         return sys.maxsize
     return max(soft // 2, soft - reserved)
 

@@ -51,7 +51,7 @@ def set_process_name() -> None:
         return  # `python -m etcdkit` was called by Python's name
     with suppress(OSError):
         Path("/proc/self/comm").write_bytes(NAME)
-    with suppress(OSError):
+    with suppress(OSError, ValueError):  # An emulator, such as QEMU, shows fewer fields.
         fields = Path("/proc/self/stat").read_bytes().rpartition(b")")[2].split()
         start, end = map(int, fields[ARGUMENTS_FIELD : ARGUMENTS_FIELD + 2])
         old = Path("/proc/self/cmdline").read_bytes()

@@ -16,7 +16,7 @@ import os
 import signal
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import Final, NamedTuple
 
@@ -103,7 +103,7 @@ def watch_loop(pauses: Pauses) -> Iterator[None]:
         seconds = watchdog.check(pauses.next_tick_at - loop.time())
         timer = loop.call_later(seconds, check)
         # Before the delay counts as a pause, so that the slow code still runs.
-        signal.setitimer(signal.ITIMER_REAL, seconds + PAUSE_SECONDS / 2)
+        _set_alarm(seconds + PAUSE_SECONDS / 2)
 
     # The handler stays after the block: a last alarm may be under way, and without a handler it would end the process.
     signal.signal(signal.SIGALRM, watchdog.on_alarm)
@@ -113,4 +113,10 @@ def watch_loop(pauses: Pauses) -> Iterator[None]:
         yield
     finally:
         timer.cancel()
-        signal.setitimer(signal.ITIMER_REAL, 0)
+        _set_alarm(0)
+
+
+def _set_alarm(seconds: float) -> None:
+    """If the system refuses the timer, pauses are reported without the code that ran."""
+    with suppress(OSError):
+        signal.setitimer(signal.ITIMER_REAL, seconds)

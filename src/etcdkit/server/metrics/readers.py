@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import resource
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
+from etcdkit.base import system
 from etcdkit.base.disk_space import UNKNOWN_BYTES, free_bytes, reserve_for
 from etcdkit.base.errors import CODE_NAMES
 from etcdkit.base.ids import format_id
@@ -132,8 +132,8 @@ def network_bytes(server: Server, counter: str) -> int | None:
 
 def soft_limit(which: int) -> float:
     """Return a limit of the process; 2**64 if there is none, as in Go's client."""
-    limit, _ = resource.getrlimit(which)
-    return float(2**64) if limit == resource.RLIM_INFINITY else float(limit)
+    limit = system.read_soft_limit(which)
+    return float(2**64 if limit is None else limit)
 
 
 def method_labels(path: bytes) -> Labels:

@@ -23,7 +23,7 @@ FILE_MODE = 0o600
 DIRECTORY_MODE = 0o700
 
 # Errors that mean that sync_file_range is not possible here, which is harmless. ESPIPE: the file has no offsets.
-_CANNOT_BEGIN = (*system.NOT_SUPPORTED, errno.ESPIPE, errno.EPERM)
+_CANNOT_BEGIN = (*system.REFUSED, errno.ESPIPE)
 _IS_LOCKED = (errno.EAGAIN, errno.EACCES)
 
 
@@ -76,7 +76,7 @@ def preallocate(fd: int, size_bytes: int) -> None:
     try:
         system.allocate(fd, size_bytes)
     except OSError as error:
-        if error.errno not in (*system.NOT_SUPPORTED, errno.ENODEV):
+        if error.errno not in (*system.REFUSED, errno.ENODEV):
             raise
         os.ftruncate(fd, size_bytes)
 

@@ -11,6 +11,7 @@ from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final
 
+from etcdkit.base import system
 from etcdkit.base.forks import keep_private
 from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
 from etcdkit.transport.dial.reasons import socket_error_text
@@ -60,7 +61,7 @@ def connect(sock: socket.socket, place: Any) -> Steps:
     if number:
         raise OSError(number, socket_error_text(number))
     if sock.family in (socket.AF_INET, socket.AF_INET6):
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        system.tune_socket(sock, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
 def succeeded() -> Steps:

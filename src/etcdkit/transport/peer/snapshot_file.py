@@ -30,6 +30,7 @@ from etcdkit.base.file_digest import DIGEST_BYTES
 from etcdkit.base.files import sync_directory
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.storage.maintenance_rules import check_copy
+from etcdkit.storage.wal.files import start_writing
 
 # Received bytes that may wait. They are joined for one write, and from 4 MiB on, each join would need fresh pages.
 WAITING_BYTES_MAX: Final = 2 << 20
@@ -137,7 +138,7 @@ class SnapshotFile:
         view = memoryview(data)
         while view:
             view = view[os.write(self._fd, view) :]
-        system.start_writeback(self._fd, self.size_bytes, len(data))
+        start_writing(self._fd, self.size_bytes, len(data))
         self.size_bytes += len(data)
         if self._has_digest:
             unhashed = memoryview(self._tail + data)

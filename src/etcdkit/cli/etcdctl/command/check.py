@@ -125,8 +125,8 @@ def _make_load(session: Session, size: Size, prefix: str, *, key_bytes: int, val
         import resource
 
         # The usual limit is 1024 files, and each client has a connection to each endpoint.
-        limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-        with suppress(ValueError):  # macOS may refuse its own hard limit
+        with suppress(OSError, ValueError):  # macOS may refuse its own hard limit
+            limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
             resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     clients = [session.make_async_client() for _ in range(size.clients)]
     return Load(clients, prefix=os.fsencode(prefix), key_bytes=key_bytes, value_bytes=value_bytes)

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from contextlib import closing
 from typing import Final
 
+from etcdkit.base import system
 from etcdkit.base.invariant import InvariantError
 from etcdkit.storage.backend.jobs.child_job import ChildJob, Steps
 from etcdkit.storage.backend.jobs.child_process import Child
@@ -34,7 +35,7 @@ class ExportJob(ChildJob):
         super().__init__(host, "export")
         self.stream, self._child_end = socket.socketpair()
         self.stream.setblocking(False)
-        self._child_end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, STREAM_BUFFER_BYTES)
+        system.tune_socket(self._child_end, socket.SOL_SOCKET, socket.SO_SNDBUF, STREAM_BUFFER_BYTES)
         self._on_decided = on_decided
         self.is_native = is_native  # A wish, until `size` is known.
         self._size: int | None = None

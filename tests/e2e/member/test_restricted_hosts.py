@@ -1,0 +1,98 @@
+"""A call that only tunes something, and a file of /proc, never cost a start or a backup."""
+
+import platform
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from etcdkit.cli.etcd.process import set_process_name
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import read_page, start_reference_etcd
+from tests.reference_cluster import start_reference_cluster
+from tests.syscall_filter import CALLS, filtered
+
+# The calls of systemd's group @resources that change a priority or a limit.
+RESOURCES = "setpriority setrlimit ioprio_set sched_setaffinity sched_setattr sched_setparam sched_setscheduler".split()
+HIDE_PROC = 'mount -t tmpfs none /proc && mount -t tmpfs none /sys && exec "$@"'
+HOSTS = {
+    "resources kill": lambda: filtered("kill", RESOURCES),
+    "all tuning refused": lambda: filtered("refuse", CALLS),
+    "no proc": lambda: ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", HIDE_PROC, "sh"],
+}
+
+
+@pytest.mark.parametrize(
+    "host", ["resources kill", "all tuning refused", pytest.param("no proc", marks=pytest.mark.needs("namespaces"))]
+)
+def test_members_start_join_by_snapshot_and_are_backed_up(host, tmp_path):
+    launcher = HOSTS[host]()
+    etcd = tmp_path / "etcd"
+    etcd.write_text(f'#!/bin/sh\nexec {shlex.join([*launcher, str(ours_binary("etcd"))])} "$@"\n')
+    etcd.chmod(0o755)
+    etcdctl = [*launcher, str(ours_binary("etcdctl"))]
+    flags = ["--snapshot-count=2", "--experimental-snapshot-catchup-entries=1"]
+
+    with start_reference_cluster(tmp_path, 1, binaries=[etcd], flags=flags) as cluster:
+        with cluster.client() as client:
+            for number in range(10):
+                client.kv.put(b"key", b"%d" % number)
+        wait_until(lambda: cluster.members[0].count("compacted Raft logs"), "the log is compacted")
+        joined = cluster.add_member(binary=etcd, flags=flags)
+
+        assert cluster.ctl("get", "key", ctl=etcdctl, at=joined) == "key\n9\n"
+        assert "Snapshot saved" in cluster.ctl("snapshot", "save", str(tmp_path / "saved.db"), ctl=etcdctl, at=joined)
+        assert read_page(f"{joined.client_url}/metrics", timeout=PATIENCE_SECONDS)[0] == 200
+
+
+@pytest.mark.parametrize(
+    ("action", "call", "steps"), [("kill", "reboot", 1), ("kill", "setpriority", 0), ("refuse", "setpriority", 0)]
+)
+def test_the_priority_is_lowered_if_the_filter_allows_it(action, call, steps, tmp_path):
+    code = """
+import os, resource
+from etcdkit.base.system import lower_priority
+resource.setrlimit(resource.RLIMIT_CORE, (resource.getrlimit(resource.RLIMIT_CORE)[1],) * 2)
+print(os.getpriority(os.PRIO_PROCESS, 0))
+lower_priority(1)
+print(os.getpriority(os.PRIO_PROCESS, 0))
+"""
+    output = subprocess.check_output([*filtered(action, [call]), sys.executable, "-c", code], cwd=tmp_path)
+
+    before, after = map(int, output.split())
+    assert after == min(before + steps, 19)
+    assert not list(tmp_path.iterdir()), "no core dump"
+
+
+def test_a_file_is_sent_without_sendfile(tmp_path):
+    (tmp_path / "file").write_text("abcdef")
+    code = "import os; from etcdkit.base.system import send_file; send_file(1, os.open('file', os.O_RDONLY), 2, 3)"
+    command = [*filtered("refuse", ["sendfile"]), sys.executable, "-c", code]
+
+    assert subprocess.check_output(command, cwd=tmp_path) == b"cde"
+
+
+@pytest.mark.parametrize("stat", [b"", b"7 (python) " + b"0 " * 42, b"7 (python) " + b"? " * 50])
+def test_an_emulated_stat_file_leaves_the_command_line(stat, monkeypatch):
+    before = Path("/proc/self/cmdline").read_bytes()
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "argv", ["etcd"])
+        patch.setattr(Path, "write_bytes", lambda *_: None)
+        patch.setattr(Path, "read_bytes", lambda _: stat)
+        set_process_name()
+
+    assert Path("/proc/self/cmdline").read_bytes() == before
+
+
+def test_a_member_serves_under_qemu(tmp_path):
+    if not (qemu := shutil.which(f"qemu-{platform.machine()}-static")):
+        pytest.skip("needs Debian's qemu-user-static")
+    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), launcher=[qemu, sys.executable]) as member:
+        etcdctl = [ours_binary("etcdctl"), f"--endpoints={member.endpoint}"]
+        subprocess.run([*etcdctl, "snapshot", "save", tmp_path / "saved.db"], check=True, timeout=PATIENCE_SECONDS)
+
+        assert read_page(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS)[0] == 200
