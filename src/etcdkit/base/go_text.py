@@ -1,11 +1,13 @@
 """Go's text formats, which users read and scripts parse: %q, strconv, white space, JSON strings, sizes.
 
 Durations are in `duration`, and the syntax of Go's `flag` package is in `go_flags`.
-Bytes from the command line are str with surrogate escapes (Python's argv) until `os.fsencode`.
+
+A Go string is any bytes. Here it is a str: UTF-8, with surrogate escapes for the other bytes. The locale never decides.
 """
 
 from __future__ import annotations
 
+import sys
 from typing import Final
 
 INT64_MAX: Final = (1 << 63) - 1
@@ -40,6 +42,34 @@ _DIGITS_OF_ESCAPE: Final = {"x": 2, "u": 4, "U": 8}
 
 class GoError(ValueError):
     """A text that Go's parser refuses; the message is Go's."""
+
+
+def to_bytes(text: str) -> bytes:
+    """Return the bytes of an argument, of a text from `to_text` or `to_system_text`, or of output."""
+    try:
+        return text.encode("utf-8", "surrogateescape")
+    except UnicodeEncodeError:  # half of a surrogate pair, which Windows allows in arguments
+        return text.encode("utf-8", "surrogatepass")
+
+
+def to_text(data: bytes) -> str:
+    return data.decode("utf-8", "surrogateescape")
+
+
+def to_system_text(data: bytes) -> str:
+    """Return a text that can also be a file name, or an argument or a variable of a child process.
+
+    Python encodes those by the locale. If that is not UTF-8, only ASCII and surrogate escapes keep their bytes.
+    """
+    return data.decode("utf-8" if sys.getfilesystemencoding() == "utf-8" else "ascii", "surrogateescape")
+
+
+def join_escapes(text: str) -> str:
+    """Return the characters of a text from `to_system_text`, for JSON, protobuf or a person."""
+    try:
+        return to_text(text.encode("utf-8", "surrogateescape"))
+    except UnicodeEncodeError:  # half of a surrogate pair: the text is from elsewhere
+        return text
 
 
 def quote(data: bytes, *, hex_delete: bool = False) -> str:

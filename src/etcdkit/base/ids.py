@@ -26,7 +26,7 @@ def compute_member_id(peer_urls: Iterable[str], cluster_token: str, unix_seconds
     text = "".join(sorted(peer_urls)) + cluster_token
     if unix_seconds is not None:
         text += str(unix_seconds)
-    return MemberId(_first_eight_bytes(hashlib.sha1(text.encode()).digest()))
+    return MemberId(_first_eight_bytes(hashlib.sha1(text.encode("utf-8", "surrogateescape")).digest()))
 
 
 def compute_cluster_id(member_ids: Iterable[int]) -> ClusterId:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from etcdkit.base.go_text import join_escapes
+
 
 def key_text(data: bytes) -> str:
     r"""Return `data` as text: `\xNN` for each byte that is not printable UTF-8, and `\\` for a backslash."""
@@ -12,7 +14,7 @@ def safe_text(text: str) -> str:
     r"""Return `text` with `\xNN` for the bytes of each character that could steer a terminal or begin a line."""
     if text.isprintable():
         return text
-    return "".join([each if each.isprintable() else _show_bytes(each) for each in text])
+    return "".join([each if each.isprintable() else _show_bytes(each) for each in join_escapes(text)])
 
 
 def _show_bytes(character: str) -> str:

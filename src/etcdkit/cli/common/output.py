@@ -14,6 +14,8 @@ import signal
 import sys
 from typing import TYPE_CHECKING, TextIO
 
+from etcdkit.base.go_text import to_bytes, to_system_text
+
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
 
@@ -45,8 +47,16 @@ def die_of_closed_output() -> None:
 def print_error(text: str) -> None:
     """Write to standard error, after flushing standard output."""
     sys.stdout.flush()
-    sys.stderr.buffer.write(os.fsencode(text))
+    sys.stderr.buffer.write(to_bytes(keep_directory_bytes(text)))
     sys.stderr.flush()
+
+
+def keep_directory_bytes(text: str) -> str:
+    """Prepare a message that may have an absolute path. Python decodes the working directory in it by the locale."""
+    try:
+        return text.replace(os.getcwd(), to_system_text(os.getcwdb()))
+    except OSError:  # It was removed.
+        return text
 
 
 def _dying(stream: TextIO | None) -> TextIO:
@@ -57,7 +67,7 @@ def _dying(stream: TextIO | None) -> TextIO:
     buffer = io.BufferedWriter(_Descriptor(stream.fileno(), "w", closefd=False))
     return io.TextIOWrapper(
         buffer,
-        encoding="utf-8" if sys.platform == "win32" else stream.encoding,
+        encoding="utf-8",
         newline="\n",
         errors="surrogateescape",
         line_buffering=getattr(stream, "line_buffering", False),

@@ -6,10 +6,14 @@ answers in.
 
 from __future__ import annotations
 
-import os
 import sys
+from typing import Final
 
+from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
+
+# The position of lflag in the list of `termios.tcgetattr`.
+LOCAL_MODES: Final = 3
 
 
 def read_password(name: str, *, interactive: bool) -> bytes:
@@ -27,15 +31,36 @@ def read_password(name: str, *, interactive: bool) -> bytes:
 def ask(question: str) -> bytes:
     """Ask for one line without showing the input."""
     if sys.stdin.isatty():
-        from getpass import getpass
-
         try:
-            return os.fsencode(getpass(question, stream=sys.stdout))
-        except (EOFError, UnicodeError) as error:
-            raise Exit(BAD_ARGS, f"failed to ask password: {str(error) or 'EOF'}") from None
+            return _ask_terminal(question)
+        except EOFError:
+            raise Exit(BAD_ARGS, "failed to ask password: EOF") from None
     sys.stdout.write(question)
     sys.stdout.flush()
     line = sys.stdin.buffer.readline()
     sys.stdout.write("\n")
     sys.stdout.flush()
+    return line.rstrip(b"\r\n")
+
+
+def _ask_terminal(question: str) -> bytes:
+    """`getpass` decodes by the locale, so it refuses or changes some bytes. Only Windows' console gives text."""
+    if sys.platform == "win32":
+        from getpass import getpass
+
+        return to_bytes(getpass(question, stream=sys.stdout))
+    import termios
+
+    before = termios.tcgetattr(sys.stdin)
+    silent = list(before)
+    silent[LOCAL_MODES] &= ~termios.ECHO
+    termios.tcsetattr(sys.stdin, termios.TCSAFLUSH, silent)
+    try:
+        print(question, end="", flush=True)
+        line = sys.stdin.buffer.readline()
+    finally:
+        termios.tcsetattr(sys.stdin, termios.TCSAFLUSH, before)
+    print(flush=True)
+    if not line:
+        raise EOFError
     return line.rstrip(b"\r\n")

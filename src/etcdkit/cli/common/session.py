@@ -1,12 +1,14 @@
-"""What each command of etcdctl and etcdutl gets: its flags, and its printer."""
+"""What each command of etcdctl and etcdutl gets: its arguments, its variables, its flags, and its printer."""
 
 from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, TypeVar
 
 from etcdkit.base.behavior import V3_5, Behavior
+from etcdkit.base.go_text import to_bytes, to_system_text
 from etcdkit.cli.common.exits import BAD_ARGS, Exit, command_text
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.output import print_error
@@ -15,6 +17,22 @@ if TYPE_CHECKING:
     from etcdkit.cli.common.printer.base import Printer
 
 SettingsT = TypeVar("SettingsT")
+
+
+def read_arguments() -> list[str]:
+    """Return the process's arguments, as `to_system_text` gives them."""
+    if sys.getfilesystemencoding() == "utf-8":
+        return sys.argv[1:]
+    from etcdkit.cli.common.raw_arguments import read_raw_arguments
+
+    return [to_system_text(raw) for raw in read_raw_arguments()]
+
+
+def read_environment() -> Mapping[str, str]:
+    """Return the process's variables, as `to_system_text` gives them."""
+    if sys.platform == "win32" or sys.getfilesystemencoding() == "utf-8":
+        return os.environ
+    return {to_system_text(name): to_system_text(value) for name, value in os.environb.items()}
 
 
 class CommandSession:
@@ -30,7 +48,7 @@ class CommandSession:
     @property
     def arguments(self) -> list[bytes]:
         """The command's arguments as the original bytes."""
-        return [os.fsencode(argument) for argument in self.flags.arguments]
+        return [to_bytes(argument) for argument in self.flags.arguments]
 
     @property
     def words(self) -> list[str]:

@@ -12,7 +12,7 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.admin.errors import AdminError
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.go_text import quote
+from etcdkit.base.go_text import quote, to_text
 from etcdkit.cli.common.printer.base import SnapshotStatus
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.storage.bolt.pages import PAGE_BYTES_MIN, BoltError, decode_meta
@@ -75,7 +75,7 @@ def _read(reader: BoltReader | StoreReader, behavior: Behavior) -> SnapshotStatu
     size = reader.size_bytes()
     total_keys = len(live_keys) if behavior.counts_live_keys else records
     return SnapshotStatus(
-        hash_=crc, revision=revision, total_keys=total_keys, total_bytes=size, version=os.fsdecode(version)
+        hash_=crc, revision=revision, total_keys=total_keys, total_bytes=size, version=to_text(version)
     )
 
 

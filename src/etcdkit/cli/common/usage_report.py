@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import json
-import os
 import sys
 import time
 from typing import Any, Final
 
-from etcdkit.base.go_text import hex_bytes, human_bytes, quote
+from etcdkit.base.go_text import hex_bytes, human_bytes, quote, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.printer.choice import check_format
@@ -21,7 +20,7 @@ LOG_SECONDS: Final = 5.0
 
 def make_tally(flags: ParsedFlags, prefix: bytes) -> UsageTally:
     """Return an empty tally. Raise Exit if a flag is wrong: before the long read, not after it."""
-    depth, limit, delimiter = flags.integer("depth"), flags.integer("limit"), os.fsencode(flags.string("delimiter"))
+    depth, limit, delimiter = flags.integer("depth"), flags.integer("limit"), to_bytes(flags.string("delimiter"))
     if depth < 1:
         raise Exit(BAD_ARGS, "--depth must be at least 1")
     if limit < 0:

@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go_text import quote_text, to_bytes, to_system_text
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.inherited import CLOSE_FDS
 
@@ -25,14 +25,16 @@ class ChildError(Exit):
 
 def run_child(command: Sequence[str], environment: Mapping[str, str]) -> None:
     """Run the command until it ends. Raise ChildError."""
+    command = [to_system_text(to_bytes(word)) for word in command]
+    variables = {name: to_system_text(to_bytes(value)) for name, value in environment.items()}
     program = command[0]
     # A name without a slash is looked up in $PATH.
-    path = program if "/" in program else shutil.which(program)
+    path = program if "/" in program else shutil.which(program, path=variables.get("PATH"))
     if path is None:
         raise ChildError(ERROR, f"exec: {quote_text(program)}: executable file not found in $PATH")
     try:
         code = subprocess.run(
-            list(command), executable=path, env=environment, stdin=subprocess.DEVNULL, close_fds=CLOSE_FDS, check=False
+            command, executable=path, env=variables, stdin=subprocess.DEVNULL, close_fds=CLOSE_FDS, check=False
         ).returncode
     except OSError as error:
         raise ChildError(ERROR, f"fork/exec {path}: {(error.strerror or '').lower()}") from None

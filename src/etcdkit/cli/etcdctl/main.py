@@ -19,6 +19,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import ERROR, OK, Exit
 from etcdkit.cli.common.flags import FlagError, FlagSet
 from etcdkit.cli.common.output import die_of_closed_output, print_error
+from etcdkit.cli.common.session import read_arguments, read_environment
 from etcdkit.cli.common.signals import exit_on_interrupt, exit_on_termination
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
 from etcdkit.cli.etcdctl.session import Session
@@ -70,12 +71,12 @@ def _run_api(api: str) -> int:
     if api == "2":
         from etcdkit.cli.etcdctl2.main import run as run_api_2
 
-        _end(run_api_2(sys.argv[1:], os.environ))
+        _end(run_api_2(read_arguments(), read_environment()))
     if api not in ("", "3"):
         print_error(f"unsupported API version: {api}\n")
         return ERROR
     try:
-        code = run(sys.argv[1:])
+        code = run(read_arguments())
     except Exit as exit_:
         if exit_.text is not None:
             print_error(f"Error: {exit_.text}\n")
@@ -115,7 +116,7 @@ def run(words: list[str]) -> int:
         _print_usage(found.path)
         return OK
     try:
-        command.run(Session(flags, os.environ))
+        command.run(Session(flags, read_environment()))
     except EtcdError as error:
         raise Exit(ERROR, str(error)) from None
     return OK

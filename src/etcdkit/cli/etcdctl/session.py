@@ -7,12 +7,11 @@ ends, because one of them would silently be ignored. Unknown variables cause a w
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping, MutableMapping
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import GoError
+from etcdkit.base.go_text import GoError, to_bytes, to_text
 from etcdkit.cli.common.behave_as import BEHAVE_AS_VARIABLE, read_behavior
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit
 from etcdkit.cli.common.flags import INT, ParsedFlags
@@ -322,10 +321,10 @@ class Session(CommandSession):
             if not colon:
                 from etcdkit.cli.common.password import ask
 
-                password = os.fsdecode(ask("Destination Password: " if side else "Password: "))
+                password = to_text(ask("Destination Password: " if side else "Password: "))
                 self.flags.set(side + "password", password)  # for further clients
         # If one of the two is missing, etcd's client does not authenticate at all.
-        return (os.fsencode(user), os.fsencode(password)) if user and password else (b"", b"")
+        return (to_bytes(user), to_bytes(password)) if user and password else (b"", b"")
 
 
 class _Reporter:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 from typing import Any, Final, NamedTuple
 
+from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
 from etcdkit.cli.etcdctl2.client import JSON, ClientV2, V2ClientRequest
 from etcdkit.cli.etcdctl2.keys import clean_path
@@ -99,5 +100,6 @@ def _request(method: str, kind: str, name: str, record: dict[str, Any] | None = 
     path = clean_path(f"{AUTH_PATH}/{kind}/{name}").rstrip("/")
     if record is None:
         return V2ClientRequest(method, path)
-    body = json.dumps(record, ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
+    text = json.dumps(record, ensure_ascii=False, separators=(",", ":"))
+    body = to_bytes(text).decode(errors="replace").encode()  # as Go's encoding/json
     return V2ClientRequest(method, path, body=body, content_type=JSON)

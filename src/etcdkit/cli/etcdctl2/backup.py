@@ -27,7 +27,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.folders import keeping_owner, removing_on_failure
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go_text import quote_text, to_text
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.pb import etcdserver_pb2
@@ -161,7 +161,7 @@ def _find_fault(entry: Entry, with_v3: bool) -> IgnoredEntry | None:
     if proposal.kind == V2:
         path = proposal.request.Path
         is_attribute = proposal.request.Method == b"PUT" and MEMBER_ATTRIBUTES.search(path)
-        return IgnoredEntry(entry, "ignoring member attribute update on", os.fsdecode(path)) if is_attribute else None
+        return IgnoredEntry(entry, "ignoring member attribute update on", to_text(path)) if is_attribute else None
     if proposal.kind == CLUSTER_MEMBER_ATTR_SET:
         return IgnoredEntry(entry, "ignoring cluster_member_attr_set")
     return None if with_v3 else IgnoredEntry(entry, "ignoring v3 raft entry")

@@ -21,6 +21,7 @@ from urllib.parse import quote, urlencode
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, exchange
 from etcdkit.base.go_text import quote as quote_bytes
+from etcdkit.base.go_text import to_bytes
 from etcdkit.base.urls import Url, UrlError, parse_url
 from etcdkit.transport.http1.request_head import HttpAnswer
 
@@ -85,7 +86,7 @@ class ClientV2:
         self._tls = tls
         self._headers: dict[str, str] = {}
         if credentials is not None:
-            pair = b2a_base64(os.fsencode(":".join(credentials)), newline=False)
+            pair = b2a_base64(to_bytes(":".join(credentials)), newline=False)
             self._headers["Authorization"] = f"Basic {pair.decode()}"
         self.endpoints: list[str] = []  # Invariant: URLs, in the order in which they are tried.
         self._first = 0  # Invariant: an index of `endpoints`, which is asked first.
@@ -133,9 +134,9 @@ class ClientV2:
     def _follow(self, endpoint: str, request: V2ClientRequest, until: float) -> HttpAnswer:
         """Return the answer after following all redirects."""
         target = parse_url(endpoint)
-        path = target.path.rstrip("/") + quote(os.fsencode(request.path), safe=PATH_SAFE)
+        path = target.path.rstrip("/") + quote(to_bytes(request.path), safe=PATH_SAFE)
         if request.query:
-            path += "?" + urlencode({name: os.fsencode(value) for name, value in sorted(request.query.items())})
+            path += "?" + urlencode({name: to_bytes(value) for name, value in sorted(request.query.items())})
         for _ in range(REDIRECTIONS_MAX + 1):
             answer = self._send(endpoint, target, path, request, until)
             if answer.status // 100 != 3:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 from typing import Any, Final, NamedTuple
 
+from etcdkit.base.go_text import join_escapes
 from etcdkit.base.urls import read_urls
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
 from etcdkit.cli.etcdctl2.client import JSON, ClientError, ClientV2, V2ClientRequest
@@ -71,7 +72,7 @@ def _path(member_id: str) -> str:
 
 
 def _peer_urls_json(urls: list[str]) -> bytes:
-    return json.dumps({"peerURLs": read_urls(urls)}, separators=(",", ":")).encode()
+    return json.dumps({"peerURLs": read_urls([join_escapes(url) for url in urls])}, separators=(",", ":")).encode()
 
 
 def _read_member(record: dict[str, Any]) -> ListedMember:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 
 
@@ -30,6 +29,6 @@ def write_error(text: str) -> None:
 
 def _to_bytes(text: str) -> bytes:
     try:
-        return os.fsencode(text)
+        return text.encode("utf-8", "surrogateescape")
     except UnicodeEncodeError:  # half of a surrogate pair in a server's JSON
         return text.encode(errors="replace")

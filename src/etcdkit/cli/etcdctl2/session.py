@@ -10,12 +10,11 @@ Upstream: etcdctl/ctlv2/command/util.go.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Mapping
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.go_text import UINT64_MAX
+from etcdkit.base.go_text import UINT64_MAX, to_text
 from etcdkit.base.urls import UrlError, parse_url
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import ParsedFlags
@@ -197,7 +196,7 @@ def ask_password(question: str) -> str:
     """Ask for a password without showing the input."""
     from etcdkit.cli.common.password import ask
 
-    return os.fsdecode(ask(question).strip())
+    return to_text(ask(question).strip())
 
 
 def _with_scheme(endpoint: str) -> str:

@@ -13,6 +13,7 @@ from etcdkit.cli.common.behave_as import read_behavior
 from etcdkit.cli.common.exits import ERROR, OK, Exit
 from etcdkit.cli.common.flags import FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.common.output import die_of_closed_output, print_error
+from etcdkit.cli.common.session import read_arguments, read_environment
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.cli.etcdutl.table import GLOBAL_FLAGS, ROOT, ROOT_FLAGS, flags_of
@@ -22,7 +23,7 @@ def main() -> int:
     """Run etcdutl with the process's arguments; return the exit code."""
     die_of_closed_output()
     try:
-        code = run(sys.argv[1:])
+        code = run(read_arguments())
     except Exit as exit_:
         if exit_.text is not None:
             print_error(f"Error: {exit_.text}\n")
@@ -54,7 +55,7 @@ def run(words: list[str]) -> int:
     except FlagError as error:
         print_error(f"Error: {error}\n{_usage(found.path)}\n")
         raise Exit(ERROR, str(error)) from None
-    command.run(OfflineSession(flags, read_behavior(os.environ)))
+    command.run(OfflineSession(flags, read_behavior(read_environment())))
     return OK
 
 

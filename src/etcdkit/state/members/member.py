@@ -8,6 +8,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from etcdkit.base.go_text import join_escapes
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Member:
@@ -91,5 +93,5 @@ def is_promotion(context: str | bytes) -> bool:
 def _dump(record: dict[str, Any]) -> str:
     """Return JSON as Go's encoding/json writes it: no spaces, and `&`, `<` and `>` escaped."""
     text = json.dumps(record, separators=(",", ":"), ensure_ascii=False)
-    text = re.sub("[\ud800-\udfff]", r"\\ufffd", text)  # bytes that were not UTF-8
+    text = re.sub("[\ud800-\udfff]", r"\\ufffd", join_escapes(text))  # bytes that were not UTF-8
     return text.replace("&", "\\u0026").replace("<", "\\u003c").replace(">", "\\u003e")

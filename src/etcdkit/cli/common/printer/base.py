@@ -5,10 +5,10 @@ Output is bytes, because keys and values are printed unchanged.
 
 from __future__ import annotations
 
-import os
 from typing import TYPE_CHECKING, BinaryIO, ClassVar, NoReturn
 
 from etcdkit.base.behavior import V3_5, Behavior
+from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
 
 if TYPE_CHECKING:
@@ -76,7 +76,7 @@ class Printer:
         self.value_only = False
 
     def line(self, text: str | bytes) -> None:
-        self._out.write((os.fsencode(text) if isinstance(text, str) else text) + b"\n")
+        self._out.write((to_bytes(text) if isinstance(text, str) else text) + b"\n")
 
     def flush(self) -> None:
         self._out.flush()

@@ -8,7 +8,6 @@ Fields have the order and the names of the .proto file. Exceptions, all from Go'
 
 from __future__ import annotations
 
-import sys
 from binascii import b2a_base64
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Final
@@ -16,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from google.protobuf.message import Message
 
 from etcdkit.base.duration import format_nanoseconds
-from etcdkit.base.go_text import json_string
+from etcdkit.base.go_text import json_string, to_text
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
 from etcdkit.pb.fields import is_repeated
 
@@ -83,7 +82,7 @@ def _value(value: object, hex_ids: bool) -> str:
 
 
 def _text(value: bytes) -> str:
-    return json_string(value.decode(sys.getfilesystemencoding(), "surrogateescape"))
+    return json_string(to_text(value))
 
 
 def json_bytes(value: bytes) -> str:

@@ -5,7 +5,6 @@ Upstream: etcdctl/ctlv3/command/check.go, whose loads, limits and texts these ar
 
 from __future__ import annotations
 
-import os
 import signal
 import sys
 from contextlib import suppress
@@ -15,7 +14,7 @@ from typing import Final
 
 from etcdkit.admin.member_metrics import NoMetrics, read_resident_bytes
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go_text import quote_text, to_bytes
 from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, INVALID_INPUT, Exit
 from etcdkit.cli.common.signals import exit_on_interrupt
 from etcdkit.cli.etcdctl.load import Load, LoadResult
@@ -129,7 +128,7 @@ def _make_load(session: Session, size: Size, prefix: str, *, key_bytes: int, val
             limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
             resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     clients = [session.make_async_client() for _ in range(size.clients)]
-    return Load(clients, prefix=os.fsencode(prefix), key_bytes=key_bytes, value_bytes=value_bytes)
+    return Load(clients, prefix=to_bytes(prefix), key_bytes=key_bytes, value_bytes=value_bytes)
 
 
 def _choose_size(session: Session) -> Size:
@@ -142,7 +141,7 @@ def _choose_size(session: Session) -> Size:
 def _check_no_keys(session: Session, prefix: str, command: str) -> None:
     """Refuse a prefix that is in use, since its keys are deleted afterwards."""
     try:
-        found = session.client().kv.get(os.fsencode(prefix), prefix=True, limit=1, timeout=PERF_SECONDS)
+        found = session.client().kv.get(to_bytes(prefix), prefix=True, limit=1, timeout=PERF_SECONDS)
     except EtcdError as error:
         raise Exit(ERROR, str(error)) from None
     if found.kvs:
@@ -169,7 +168,7 @@ def _print_errors(result: LoadResult) -> bool:
 def _delete_keys(session: Session, prefix: str, *, seconds: float | None) -> None:
     """Delete what was written, and compact if the flags say so. Raise EtcdError."""
     client = session.client()
-    revision = client.kv.delete(os.fsencode(prefix), prefix=True, timeout=seconds).header.revision
+    revision = client.kv.delete(to_bytes(prefix), prefix=True, timeout=seconds).header.revision
     if not session.flags.boolean("auto-compact"):
         return
     print(f"Compacting with revision {revision}", flush=True)

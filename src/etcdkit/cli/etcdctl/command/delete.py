@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import sys
 import time
 
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go_text import quote_text, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.command.get import check_range_flags
@@ -35,8 +34,8 @@ def parse_delete(flags: ParsedFlags, behavior: Behavior = V3_5) -> rpc.DeleteRan
     if len(words) > 1 and behavior.range_delete_pause_seconds and not flags.boolean("range"):
         _pause(words[0], words[1], behavior.range_delete_pause_seconds)
     return delete_request(
-        os.fsencode(words[0]),
-        range_end=os.fsencode(words[1]) if len(words) > 1 else b"",
+        to_bytes(words[0]),
+        range_end=to_bytes(words[1]) if len(words) > 1 else b"",
         prefix=prefix,
         from_key=from_key,
         prev_kv=flags.boolean("prev-kv"),

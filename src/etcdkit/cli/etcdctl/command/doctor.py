@@ -7,7 +7,9 @@ from typing import Final
 
 from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding
 from etcdkit.admin.doctor.diagnosis import Diagnosis, examine
+from etcdkit.base.go_text import join_escapes
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
+from etcdkit.cli.common.output import keep_directory_bytes
 from etcdkit.cli.etcdctl.session import Session
 
 # The exit codes that monitoring systems expect of a check.
@@ -47,12 +49,16 @@ def _severity(finding: Finding) -> str:
     return "critical" if finding.is_critical else "warning"
 
 
+def _command(finding: Finding) -> str:
+    return join_escapes(keep_directory_bytes(finding.command))
+
+
 def _format_text(found: Diagnosis) -> str:
     lines = []
     if found.may_fail >= 0:
         lines.append(f"{found.working_voters} of {found.voters} voters work; {found.may_fail} more may fail.")
     for finding in found.findings:
-        lines += [f"{_severity(finding)} ({finding.check}): {finding.text}", f"    {finding.command}"]
+        lines += [f"{_severity(finding)} ({finding.check}): {finding.text}", f"    {_command(finding)}"]
     return "\n".join(lines if found.findings else [*lines, "No problem found."])
 
 
@@ -62,7 +68,7 @@ def _format_json(found: Diagnosis) -> str:
         "working_voters": found.working_voters,
         "may_fail": max(found.may_fail, 0),
         "findings": [
-            {"check": each.check, "severity": _severity(each), "text": each.text, "command": each.command}
+            {"check": each.check, "severity": _severity(each), "text": each.text, "command": _command(each)}
             for each in found.findings
         ],
         "not_checked": [each.text for each in found.findings if each.check == NOT_CHECKED],

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import os
 from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
+from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
@@ -65,8 +65,8 @@ def parse_get(flags: ParsedFlags) -> rpc.RangeRequest:
     if target not in _TARGETS:
         raise Exit(BAD_FEATURE, f"bad sort target {flags.string('sort-by')}")
     request = range_request(
-        os.fsencode(words[0]),
-        range_end=os.fsencode(words[1]) if len(words) > 1 else b"",
+        to_bytes(words[0]),
+        range_end=to_bytes(words[1]) if len(words) > 1 else b"",
         prefix=prefix,
         from_key=from_key,
         limit=flags.integer("limit"),

@@ -6,9 +6,9 @@ The keys are those of etcd's package `concurrency`, so all its users and this pr
 from __future__ import annotations
 
 import asyncio
-import os
 from typing import TYPE_CHECKING
 
+from etcdkit.base.go_text import to_text
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.inherited import inherited_variables
 from etcdkit.cli.etcdctl.child import ChildError, run_child
@@ -48,7 +48,7 @@ async def _lock(session: Session, name: bytes, command: list[str]) -> None:
 
 async def _run_command(session: Session, queue: Queue, place: Place, command: list[str]) -> None:
     """Run the command, then release the lock. Signals do not end the command: those of a terminal reach it, too."""
-    lock = {"ETCD_LOCK_KEY": os.fsdecode(place.key), "ETCD_LOCK_REV": str(place.header.revision)}
+    lock = {"ETCD_LOCK_KEY": to_text(place.key), "ETCD_LOCK_REV": str(place.header.revision)}
     inherited = inherited_variables(session.environment, session.behavior)
     try:
         # In a thread, because the lease must be renewed meanwhile. Variables that are set already stay, as in etcdctl.

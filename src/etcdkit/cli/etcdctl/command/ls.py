@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import os
 from base64 import b64encode
 
+from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl import bulk
 from etcdkit.cli.etcdctl.session import Session
@@ -14,7 +14,7 @@ from etcdkit.client.keys.folders import FolderReader, ListedName
 def run(session: Session) -> None:
     if len(session.words) > 1:
         raise Exit(BAD_ARGS, "ls command accepts at most one argument: a prefix")
-    separator = os.fsencode(session.flags.string("separator"))
+    separator = to_bytes(session.flags.string("separator"))
     if not separator:
         raise Exit(BAD_ARGS, "--separator must not be empty")
     bulk.settle(session)

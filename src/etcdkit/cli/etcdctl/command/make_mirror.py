@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import threading
 from time import sleep
 from typing import Final
 
 from etcdkit.admin.mirror import MirrorJob
+from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.outage import OutageNotice
@@ -20,7 +20,7 @@ COUNT_SECONDS: Final = 30.0
 def run(session: Session) -> None:
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "make-mirror takes one destination argument")
-    prefix = os.fsencode(session.flags.string("prefix"))
+    prefix = to_bytes(session.flags.string("prefix"))
     new_prefix = choose_prefix(session.flags)
     session.settle()
     destination = session.new_client(session.words, side="dest-")
@@ -42,7 +42,7 @@ def choose_prefix(flags: ParsedFlags) -> bytes:
     """Return what keys begin with in the destination, in place of --prefix."""
     new_prefix = flags.string("dest-prefix")
     if not flags.boolean("no-dest-prefix"):
-        return os.fsencode(new_prefix or flags.string("prefix"))
+        return to_bytes(new_prefix or flags.string("prefix"))
     if new_prefix:
         raise Exit(BAD_ARGS, "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one")
     return b""

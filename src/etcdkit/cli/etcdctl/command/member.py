@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import SPACES, GoError, parse_uint
+from etcdkit.base.go_text import SPACES, GoError, join_escapes, parse_uint
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.get import is_serializable
 from etcdkit.cli.etcdctl.session import Session
@@ -93,4 +93,4 @@ def _peer_urls(session: Session) -> list[str]:
     text = session.flags.string("peer-urls")
     if not text:
         raise Exit(BAD_ARGS, "member peer urls not provided")
-    return text.split(",")
+    return join_escapes(text).split(",")

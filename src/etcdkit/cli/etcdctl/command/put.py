@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.base.go_text import GoError, parse_int
+from etcdkit.base.go_text import GoError, parse_int, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
@@ -52,7 +51,7 @@ def parse_put(flags: ParsedFlags, read_value: Callable[[], bytes]) -> rpc.PutReq
         raise Exit(BAD_ARGS, "put command needs only 1 argument when 'ignore-value' is set")
     value = b""
     if not ignore_value:
-        value = os.fsencode(words[1]) if len(words) > 1 else read_value()
+        value = to_bytes(words[1]) if len(words) > 1 else read_value()
         if len(words) == 1 and not value:
             raise Exit(BAD_ARGS, _NO_VALUE_TEXT)
     try:
@@ -60,7 +59,7 @@ def parse_put(flags: ParsedFlags, read_value: Callable[[], bytes]) -> rpc.PutReq
     except GoError as error:
         raise Exit(BAD_ARGS, f"bad lease ID ({error}), expecting ID in Hex") from None
     return put_request(
-        os.fsencode(words[0]),
+        to_bytes(words[0]),
         value,
         lease=lease,
         prev_kv=flags.boolean("prev-kv"),

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import os
 from typing import Final
 
+from etcdkit.base.go_text import to_bytes, to_text
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
@@ -18,19 +18,19 @@ OPEN_END: Final = b"\0"
 
 def run_add(session: Session) -> None:
     name = _one_name(session, "add")
-    answer = session.client().call(method.ROLE_ADD, rpc.AuthRoleAddRequest(name=os.fsencode(name)))
+    answer = session.client().call(method.ROLE_ADD, rpc.AuthRoleAddRequest(name=to_bytes(name)))
     session.printer().auth_change(f"Role {name} created", answer)
 
 
 def run_delete(session: Session) -> None:
     name = _one_name(session, "delete")
-    answer = session.client().call(method.ROLE_DELETE, rpc.AuthRoleDeleteRequest(role=os.fsencode(name)))
+    answer = session.client().call(method.ROLE_DELETE, rpc.AuthRoleDeleteRequest(role=to_bytes(name)))
     session.printer().auth_change(f"Role {name} deleted", answer)
 
 
 def run_get(session: Session) -> None:
     name = _one_name(session, "get")
-    answer = session.client().call(method.ROLE_GET, rpc.AuthRoleGetRequest(role=os.fsencode(name)))
+    answer = session.client().call(method.ROLE_GET, rpc.AuthRoleGetRequest(role=to_bytes(name)))
     session.printer().role_get(name, answer)
 
 
@@ -54,7 +54,7 @@ def run_grant_permission(session: Session) -> None:
         raise Exit(BAD_ARGS, f"invalid permission type: {words[1]}")
     key, end = _key_range(session, words[2:])
     permission = auth_pb2.Permission(permType=kinds.Value(kind), key=key or OPEN_END, range_end=end)
-    request = rpc.AuthRoleGrantPermissionRequest(name=os.fsencode(words[0]), perm=permission)
+    request = rpc.AuthRoleGrantPermissionRequest(name=to_bytes(words[0]), perm=permission)
     answer = session.client().call(method.ROLE_GRANT_PERMISSION, request)
     session.printer().auth_change(f"Role {words[0]} updated", answer)
 
@@ -67,9 +67,9 @@ def run_revoke_permission(session: Session) -> None:
             "role revoke-permission command requires role name and key [endkey] as its argument",
         )
     key, end = _key_range(session, words[1:])
-    request = rpc.AuthRoleRevokePermissionRequest(role=os.fsencode(words[0]), key=key or OPEN_END, range_end=end)
+    request = rpc.AuthRoleRevokePermissionRequest(role=to_bytes(words[0]), key=key or OPEN_END, range_end=end)
     answer = session.client().call(method.ROLE_REVOKE_PERMISSION, request)
-    session.printer().auth_change(_revoked_text(words[0], words[1], os.fsdecode(end)), answer)
+    session.printer().auth_change(_revoked_text(words[0], words[1], to_text(end)), answer)
 
 
 def _revoked_text(role: str, key: str, end: str) -> str:
@@ -88,12 +88,12 @@ def _key_range(session: Session, words: list[str]) -> tuple[bytes, bytes]:
     if (prefix or from_key) and len(words) > 1:
         flag = "--prefix" if prefix else "--from-key"
         raise Exit(BAD_ARGS, f"unexpected endkey argument with {flag} flag")
-    key = os.fsencode(words[0])
+    key = to_bytes(words[0])
     if from_key or (prefix and not key):
         return key, OPEN_END
     if prefix:
         return key, prefix_end(key)
-    return key, os.fsencode(words[1]) if len(words) > 1 else b""
+    return key, to_bytes(words[1]) if len(words) > 1 else b""
 
 
 def _one_name(session: Session, command: str) -> str:

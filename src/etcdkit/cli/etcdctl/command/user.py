@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import os
-
 from google.protobuf.message import Message
 
+from etcdkit.base.go_text import to_bytes, to_text
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.password import read_password
 from etcdkit.cli.etcdctl.session import Session
@@ -25,24 +24,24 @@ def run_add(session: Session) -> None:
         name, colon, password = word.partition(":")
         if colon and not name:
             raise Exit(BAD_ARGS, "empty user name is not allowed")
-    secret = os.fsencode(password)
+    secret = to_bytes(password)
     if not (options.no_password or password or colon):
         secret = read_password(name, interactive=flags.boolean("interactive"))
     if options.no_password:
         secret = b""
-    request = rpc.AuthUserAddRequest(name=os.fsencode(name), password=secret, options=options)
+    request = rpc.AuthUserAddRequest(name=to_bytes(name), password=secret, options=options)
     _ask_and_print(session, method.USER_ADD, request, f"User {name} created")
 
 
 def run_delete(session: Session) -> None:
     name = _one_name(session, "delete")
-    request = rpc.AuthUserDeleteRequest(name=os.fsencode(name))
+    request = rpc.AuthUserDeleteRequest(name=to_bytes(name))
     _ask_and_print(session, method.USER_DELETE, request, f"User {name} deleted")
 
 
 def run_get(session: Session) -> None:
     name = _one_name(session, "get")
-    answer = session.client().call(method.USER_GET, rpc.AuthUserGetRequest(name=os.fsencode(name)))
+    answer = session.client().call(method.USER_GET, rpc.AuthUserGetRequest(name=to_bytes(name)))
     printer = session.printer()
     if not session.flags.boolean("detail"):
         printer.user_get(name, answer)
@@ -51,7 +50,7 @@ def run_get(session: Session) -> None:
     for role in answer.roles:
         printer.line("")
         printer.flush()
-        printer.role_get(os.fsdecode(role), session.client().call(method.ROLE_GET, rpc.AuthRoleGetRequest(role=role)))
+        printer.role_get(to_text(role), session.client().call(method.ROLE_GET, rpc.AuthRoleGetRequest(role=role)))
 
 
 def run_list(session: Session) -> None:
@@ -64,7 +63,7 @@ def run_list(session: Session) -> None:
 def run_passwd(session: Session) -> None:
     name = _one_name(session, "passwd")
     password = read_password(name, interactive=session.flags.boolean("interactive"))
-    request = rpc.AuthUserChangePasswordRequest(name=os.fsencode(name), password=password)
+    request = rpc.AuthUserChangePasswordRequest(name=to_bytes(name), password=password)
     _ask_and_print(session, method.USER_CHANGE_PASSWORD, request, "Password updated")
 
 
@@ -72,7 +71,7 @@ def run_grant_role(session: Session) -> None:
     if len(session.words) != 2:
         raise Exit(BAD_ARGS, "user grant command requires user name and role name as its argument")
     user, role = session.words
-    request = rpc.AuthUserGrantRoleRequest(user=os.fsencode(user), role=os.fsencode(role))
+    request = rpc.AuthUserGrantRoleRequest(user=to_bytes(user), role=to_bytes(role))
     _ask_and_print(session, method.USER_GRANT_ROLE, request, f"Role {role} is granted to user {user}")
 
 
@@ -80,7 +79,7 @@ def run_revoke_role(session: Session) -> None:
     if len(session.words) != 2:
         raise Exit(BAD_ARGS, "user revoke-role requires user name and role name as its argument")
     user, role = session.words
-    request = rpc.AuthUserRevokeRoleRequest(name=os.fsencode(user), role=os.fsencode(role))
+    request = rpc.AuthUserRevokeRoleRequest(name=to_bytes(user), role=to_bytes(role))
     _ask_and_print(session, method.USER_REVOKE_ROLE, request, f"Role {role} is revoked from user {user}")
 
 

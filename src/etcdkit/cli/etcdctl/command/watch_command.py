@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.go_text import quote, quote_text
+from etcdkit.base.go_text import quote, quote_text, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.inherited import inherited_variables
@@ -42,8 +41,8 @@ def parse_watch(flags: ParsedFlags, environment: Mapping[str, str]) -> WatchComm
     if prefix and len(words) == 2:
         raise Exit(BAD_ARGS, "`range_end` and `--prefix` are mutually exclusive")
     request = watch_request(
-        os.fsencode(words[0]),
-        range_end=os.fsencode(words[1]) if len(words) == 2 else b"",
+        to_bytes(words[0]),
+        range_end=to_bytes(words[1]) if len(words) == 2 else b"",
         prefix=prefix,
         start_revision=flags.integer("rev"),
         prev_kv=flags.boolean("prev-kv"),

@@ -12,12 +12,12 @@ accept it, and so does this.
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
 
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go_text import quote_text, to_bytes, to_system_text
 from etcdkit.cli.common.inherited import CLOSE_FDS, inherited_variables
+from etcdkit.cli.common.session import read_environment
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, end_well_when_interrupted, error_line
 from etcdkit.cli.etcdctl2.keys import EventPoller, KeyEvent, Keys
 from etcdkit.cli.etcdctl2.output import print_error
@@ -53,12 +53,12 @@ def _start(command: list[str], event: KeyEvent) -> None:
     change = {
         "ETCD_WATCH_ACTION": event.action,
         "ETCD_WATCH_MODIFIED_INDEX": str(event.node.modified_index),
-        "ETCD_WATCH_KEY": event.node.key,
-        "ETCD_WATCH_VALUE": event.node.value,
+        "ETCD_WATCH_KEY": to_system_text(to_bytes(event.node.key)),
+        "ETCD_WATCH_VALUE": to_system_text(to_bytes(event.node.value)),
     }
     sys.stdout.flush()
     try:
-        variables = {**inherited_variables(os.environ), **change}
+        variables = {**inherited_variables(read_environment()), **change}
         subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, close_fds=CLOSE_FDS)
     except FileNotFoundError:
         place = "no such file or directory" if "/" in command[0] else "executable file not found in $PATH"

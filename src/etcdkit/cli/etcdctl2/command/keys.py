@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import os
 import sys
 
+from etcdkit.base.go_text import to_text
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, error_line
 from etcdkit.cli.etcdctl2.keys import KeyEvent, KeyNode, Keys
 from etcdkit.cli.etcdctl2.output import print_line
@@ -123,7 +123,7 @@ def _value_of(session: V2Session) -> str:
     """Return the second argument, or else all of standard input."""
     if len(session.words) > 1:
         return session.words[1]
-    value = os.fsdecode(sys.stdin.buffer.read())
+    value = to_text(sys.stdin.buffer.read())
     if not value:
         raise error_line(BAD_ARGS, "value required")
     return value

@@ -20,7 +20,7 @@ from etcdkit.admin.archive.overview import list_folder, list_gaps
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.admin.errors import AdminError
 from etcdkit.admin.point_in_time import is_incremental
-from etcdkit.base.go_text import human_bytes
+from etcdkit.base.go_text import human_bytes, join_escapes, to_bytes, to_text
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
@@ -49,7 +49,7 @@ def run_verify(session: OfflineSession) -> None:
             print_error(safe_text(f"{name} is {'corrupt' if os.path.lexists(name) else 'missing'}: {error}") + "\n")
             failures += 1
         else:
-            print(json.dumps({"file": name, **asdict(summary)}) if is_json else _describe(name, summary))
+            print(json.dumps({"file": join_escapes(name), **asdict(summary)}) if is_json else _describe(name, summary))
     problems = [f"{failures} of {len(names)} files are corrupt"] * bool(failures) + gaps
     if problems:
         raise Exit(ERROR, "\n".join(map(safe_text, problems)))
@@ -77,7 +77,7 @@ def run_list(session: OfflineSession) -> None:
     if not 1 <= len(session.words) <= 2:
         raise Exit(BAD_ARGS, "snapshot ls requires a file and, optionally, a prefix")
     _check_format(session, "simple")
-    path, prefix = session.words[0], os.fsencode("".join(session.words[1:]))
+    path, prefix = session.words[0], to_bytes("".join(session.words[1:]))
     if os.path.isdir(path):
         _list_histories(session, Path(path))
         return
@@ -101,7 +101,7 @@ def run_get(session: OfflineSession) -> None:
     if len(session.words) != 2:
         raise Exit(BAD_ARGS, "snapshot get requires a file and a key")
     _check_format(session, "simple")
-    path, key = session.words[0], os.fsencode(session.words[1])
+    path, key = session.words[0], to_bytes(session.words[1])
     with _reported(path):
         values = _open(path, session.flags.integer("revision")).values({key})
     if key not in values:
@@ -118,7 +118,7 @@ def run_diff(session: OfflineSession) -> None:
         raise Exit(BAD_ARGS, "snapshot diff requires two files and, optionally, a prefix")
     _check_format(session, "simple")
     old_path, new_path = session.words[:2]
-    prefix = os.fsencode("".join(session.words[2:]))
+    prefix = to_bytes("".join(session.words[2:]))
     with _reported(old_path):
         old = _open(old_path)
         before = {key: entry.digest for key, entry in old.entries(prefix).items()}
@@ -133,7 +133,7 @@ def run_diff(session: OfflineSession) -> None:
         sign = b"+ " if key not in before else b"- " if key not in after else b"~ "
         _write_line(sign + key)
         for line in _compare(old_values.get(key, b""), new_values.get(key, b"")):
-            _write_line(b"    " + os.fsencode(line))
+            _write_line(b"    " + to_bytes(line))
 
 
 def _open(path: str, revision: int = 0) -> Contents:
@@ -146,13 +146,13 @@ def _open(path: str, revision: int = 0) -> Contents:
 
 def _compare(old: bytes, new: bytes) -> Iterator[str]:
     """Yield the lines that differ, without the two file names."""
-    before, after = (os.fsdecode(readable_value(value)).split("\n") if value else [] for value in (old, new))
+    before, after = (to_text(readable_value(value)).split("\n") if value else [] for value in (old, new))
     return islice(unified_diff(before, after, lineterm="", n=1), 2, None)
 
 
 def _write_line(data: bytes, before: str = "") -> None:
     """Keys and values must not steer a terminal. A pipe gets them as they are."""
-    shown = safe_text(os.fsdecode(data)).encode() if sys.stdout.isatty() else data
+    shown = safe_text(to_text(data)).encode() if sys.stdout.isatty() else data
     sys.stdout.buffer.write(before.encode() + shown + b"\n")
 
 

@@ -10,6 +10,7 @@ import os
 from typing import Final
 
 from etcdkit.admin.errors import file_errors
+from etcdkit.base.go_text import to_text
 from etcdkit.base.ids import format_id
 from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.printer.choice import check_format
@@ -84,7 +85,7 @@ def _describe_store(store: DatabaseFacts) -> Fields:
         own_format = "LMDB" if store.has_checksums else "LMDB without checksums"
         fields |= {
             "format": "bbolt" if store.is_bolt else own_format,
-            "cluster_version": os.fsdecode(store.cluster_records[buckets.CLUSTER].get(records.CLUSTER_VERSION, b"")),
+            "cluster_version": to_text(store.cluster_records[buckets.CLUSTER].get(records.CLUSTER_VERSION, b"")),
             "applied_term": store.term,
             "applied_index": store.index,
             "revision": store.revision,

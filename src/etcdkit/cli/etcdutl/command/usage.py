@@ -6,7 +6,6 @@ and sizes in a temporary file, so that memory does not grow with the store.
 
 from __future__ import annotations
 
-import os
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
@@ -14,6 +13,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.usage_report import ProgressLine, make_tally, print_report
 from etcdkit.cli.etcdutl.database_file import check_exists
@@ -32,7 +32,7 @@ def run(session: OfflineSession) -> None:
     if len(session.words) not in (1, 2):
         raise Exit(BAD_ARGS, "snapshot usage requires a file, and accepts a prefix")
     path, *prefix = session.words
-    tally = make_tally(session.flags, os.fsencode("".join(prefix)))
+    tally = make_tally(session.flags, to_bytes("".join(prefix)))
     check_exists(path)
     try:
         with closing(sqlite3.connect("")) as sorter, closing(ProgressLine()) as progress:
