@@ -46,6 +46,7 @@ class Behavior(NamedTuple):
     checks_lease_first: bool = False  # in a put of a Txn; else whether its key exists
     keys_only_drops_lease: bool = False  # unless the sort target is the value
     checks_client_api_version: bool = False
+    needs_utf8_names: bool = False  # of users and roles
     translates_maintenance_errors: bool = False  # else those of authentication have the code Unknown
     shows_root_permission: bool = False  # RoleGet of root: all keys, even if fewer were granted
     is_auth_status_public: bool = False
@@ -129,6 +130,7 @@ V3_7: Final = V3_6._replace(
     # What clients see
     checks_lease_first=True,
     keys_only_drops_lease=True,
+    needs_utf8_names=True,
     is_auth_status_public=True,
     has_request_metrics=True,
     # Output of etcdctl and etcdutl

@@ -72,6 +72,7 @@ class AuthApi:
 
     def _proposing(self, kind: int, request_type: type[Message]) -> Callable[[Call], None]:
         def propose(call: Call, request: Any) -> None:
+            self._auth.check_proposal(request)
             self._dispatcher.propose(call, kind, request, request.SerializeToString())
 
         return unary(request_type.FromString, propose)
@@ -79,6 +80,7 @@ class AuthApi:
     # -- requests with passwords
 
     def _user_add(self, call: Call, request: rpc_pb2.AuthUserAddRequest) -> None:
+        self._auth.check_proposal(request)
         password, request.password = request.password, b""
         if request.options.no_password:
             self._dispatcher.propose(call, kinds.AUTH_USER_ADD, request, request.SerializeToString())
@@ -88,6 +90,7 @@ class AuthApi:
 
     def _change_password(self, call: Call, request: rpc_pb2.AuthUserChangePasswordRequest) -> None:
         """Without a password, store the hash of the request. If that is empty too, password login is disabled."""
+        self._auth.check_proposal(request)
         password, request.password = request.password, b""
         if not password:
             self._dispatcher.propose(call, kinds.AUTH_USER_CHANGE_PASSWORD, request, request.SerializeToString())

@@ -43,6 +43,7 @@ from etcdkit.state.auth.grants import ROOT, Grants
 from etcdkit.state.auth.management import AuthManagement, NoPasswordUser
 from etcdkit.state.auth.passwords import CurrentPasswords, make_stamp
 from etcdkit.state.auth.records import AuthRecords
+from etcdkit.state.auth.text_fields import check_text_fields
 from etcdkit.state.auth.tokens import NoTokens, Tokens
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
@@ -184,6 +185,11 @@ class AuthStore:
         if user.options.no_password:
             raise NoPasswordUser
         return user.password
+
+    def check_proposal(self, request: Any) -> None:
+        """Raise EtcdError if an upstream member of our version could not read the request in the log."""
+        if self._behavior.needs_utf8_names:
+            check_text_fields(request, self._records)
 
     # -- apply
 
