@@ -1,25 +1,30 @@
 """The KV service: validates requests and passes them to the service.
 
+A request enters the log in its canonical encoding, whatever the client sent: parsers disagree about other encodings.
+Older upstream members take an empty `range_end` for "all later keys", and protobuf 7 refuses a padded length that
+protobuf 4 accepts.
+
 Source: etcdserverpb.KV; the checks are those of upstream's api/v3rpc/key.go.
 """
 
 from __future__ import annotations
 
 import asyncio
+from typing import Final
 
 from google.protobuf.message import DecodeError
-from google.protobuf.unknown_fields import UnknownFieldSet
 
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, known_bytes, refuse
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.tasks import run_in_turns
+from etcdkit.base.varint import decode_varint
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.requests.reads import Reads
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.state.mvcc.answer import Steps
 from etcdkit.state.mvcc.txn import is_txn_readonly, is_txn_serializable
-from etcdkit.state.mvcc.txn_plan import TxnPlan
+from etcdkit.state.mvcc.txn_plan import TxnPlan, encode_steps
 from etcdkit.state.mvcc.validate import (
     begin_txn_check,
     check_delete_request,
@@ -35,6 +40,12 @@ _parse_range = rpc_pb2.RangeRequest.FromString
 _parse_delete = rpc_pb2.DeleteRangeRequest.FromString
 _parse_txn = rpc_pb2.TxnRequest.FromString
 _parse_compaction = rpc_pb2.CompactionRequest.FromString
+
+# Tags of PutRequest
+_KEY: Final = 0x0A
+_VALUE: Final = 0x12
+_LEASE: Final = 0x18
+_FLAGS: Final = (0x20, 0x28, 0x30)
 
 
 class KvApi:
@@ -63,9 +74,7 @@ class KvApi:
             body = call.message
             request = _parse_put(body)
             check_put_request(request)
-            self._dispatcher.propose(
-                call, kinds.PUT, request, known_bytes(request) if UnknownFieldSet(request) else body
-            )
+            self._dispatcher.propose(call, kinds.PUT, request, body if is_canonical_put(body) else known_bytes(request))
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
 
@@ -96,17 +105,22 @@ class KvApi:
             elif plan.is_flat:
                 self._dispatcher.propose(call, kinds.TXN, plan, known_bytes(request))
             else:
-                steps = check_nested_steps(plan, self._txn_ops_max, self._checks_sort_order)
-                if next(steps, True):  # it has ended in its first slice
-                    self._dispatcher.propose(call, kinds.TXN, plan, known_bytes(request))
-                else:
-                    self._dispatcher.start(call, self._propose_checked(call, plan, known_bytes(request), steps))
+                self._propose_nested(call, plan)
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
 
-    async def _propose_checked(self, call: Call, plan: TxnPlan, body: bytes, steps: Steps[None]) -> None:
+    def _propose_nested(self, call: Call, plan: TxnPlan) -> None:
+        steps = _check_and_encode_steps(plan, self._txn_ops_max, self._checks_sort_order)
+        try:
+            next(steps)
+        except StopIteration as stop:  # it has ended in its first slice
+            self._dispatcher.propose(call, kinds.TXN, plan, stop.value)
+        else:
+            self._dispatcher.start(call, self._propose_checked(call, plan, steps))
+
+    async def _propose_checked(self, call: Call, plan: TxnPlan, steps: Steps[bytes]) -> None:
         async with self._long_check:
-            await run_in_turns(steps)
+            body = await run_in_turns(steps)
         self._dispatcher.propose(call, kinds.TXN, plan, body)
 
     async def _compact_physically(self, call: Call, request: rpc_pb2.CompactionRequest) -> bytes:
@@ -124,3 +138,29 @@ class KvApi:
                 self._dispatcher.propose(call, kinds.COMPACTION, request, body)
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
+
+
+def is_canonical_put(body: bytes) -> bool:
+    """Return whether a valid PutRequest is what `known_bytes` would make of it, without copying its value."""
+    position = previous_tag = 0
+    while position < len(body):
+        tag = body[position]
+        if tag <= previous_tag:
+            return False
+        try:
+            number, position = decode_varint(body, position + 1)
+        except ValueError:
+            return False
+        if body[position - 1] == 0:  # the field is empty, or its number is padded
+            return False
+        if tag == _KEY or tag == _VALUE:
+            position += number
+        elif tag != _LEASE and (tag not in _FLAGS or number != 1):
+            return False
+        previous_tag = tag
+    return True
+
+
+def _check_and_encode_steps(plan: TxnPlan, ops_max: int, checks_order: bool) -> Steps[bytes]:
+    yield from check_nested_steps(plan, ops_max, checks_order)
+    return (yield from encode_steps(plan))

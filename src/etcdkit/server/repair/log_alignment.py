@@ -21,6 +21,7 @@ from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.repair.database_state import DatabaseState, digest_of
 from etcdkit.server.repair.log_replay import find_v3_request, puts_of, walk_txn
+from etcdkit.state.mvcc import txn_plan
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
 from etcdkit.storage.schema import buckets
@@ -45,7 +46,7 @@ def may_write(proposal: Proposal | None) -> bool:
     if proposal.kind != kinds.TXN:
         return proposal.kind in (kinds.PUT, kinds.DELETE_RANGE, kinds.LEASE_REVOKE)
     operations = (op for level in walk_txn(proposal.request) for op in (*level.success, *level.failure))
-    return any(op.HasField("request_put") or op.HasField("request_delete_range") for op in operations)
+    return any(op.kind in (txn_plan.PUT, txn_plan.DELETE_RANGE) for op in operations)
 
 
 class LogAlignment:

@@ -6,7 +6,7 @@ members belong to the v2 store: they count in its index, which v2 requests compa
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,6 +22,8 @@ from etcdkit.state.apply.applier import Applier, Result
 from etcdkit.state.lease.lessor import Lessor, minimum_ttl_seconds
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.members.membership import PastLearners
+from etcdkit.state.mvcc import txn_plan
+from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal, decode_entry_data
@@ -52,14 +54,14 @@ def changes_database(entry: Entry) -> bool:
         return True
 
 
-def walk_txn(txn: rpc_pb2.TxnRequest) -> Iterator[rpc_pb2.TxnRequest]:
-    """Yield a transaction and all that are nested in it."""
-    pending = [txn]
-    while pending:
-        level = pending.pop()
-        yield level
-        nested = [op.request_txn for op in (*level.success, *level.failure) if op.HasField("request_txn")]
-        pending += map(rpc_pb2.TxnRequest.FromString, nested)
+def walk_txn(txn: rpc_pb2.TxnRequest) -> list[txn_plan.TxnPlan]:
+    """Return a transaction and all that are nested in it, as the applier reads them.
+
+    In entries of 1.0.0, a nested operation may repeat its request. The last one counts, but protobuf would merge them.
+    """
+    levels: list[txn_plan.TxnPlan] = []
+    run_steps(txn_plan.walk_steps(txn_plan.read_request(txn), levels.append))
+    return levels
 
 
 def puts_of(proposal: Proposal) -> list[rpc_pb2.PutRequest]:
@@ -67,7 +69,7 @@ def puts_of(proposal: Proposal) -> list[rpc_pb2.PutRequest]:
     if proposal.kind != kinds.TXN:
         return [proposal.request] if proposal.kind == kinds.PUT else []
     operations = (op for level in walk_txn(proposal.request) for op in (*level.success, *level.failure))
-    return [op.request_put for op in operations if op.HasField("request_put")]
+    return [op.request for op in operations if op.kind == txn_plan.PUT]
 
 
 class _OfflineMembership(ClusterMembership):
@@ -144,7 +146,7 @@ class OfflineApplier:
 def _reads_keys(txn: rpc_pb2.TxnRequest) -> bool:
     """A range at a revision that does not exist fails the whole transaction."""
     return any(
-        level.compare or any(op.request_range.revision for op in (*level.success, *level.failure))
+        level.compares or any(op.kind == txn_plan.RANGE and op.request.revision for op in level.success + level.failure)
         for level in walk_txn(txn)
     )
 

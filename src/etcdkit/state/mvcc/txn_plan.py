@@ -17,7 +17,7 @@ from google.protobuf.message import DecodeError
 from google.protobuf.unknown_fields import UnknownFieldSet
 
 from etcdkit.base.errors import INTERNAL, EtcdError, TooManyOps
-from etcdkit.base.varint import decode_varint
+from etcdkit.base.varint import decode_varint, encode_varint
 from etcdkit.pb.rpc_pb2 import Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest
 from etcdkit.state.mvcc.answer import SLICE_KVS, Steps, run_steps
 
@@ -27,6 +27,10 @@ RANGE: Final = 1
 PUT: Final = 2
 DELETE_RANGE: Final = 3
 TXN: Final = 4
+# Field numbers of TxnRequest.
+_COMPARE: Final = 1
+_SUCCESS: Final = 2
+_FAILURE: Final = 3
 
 # For transactions that were accepted already, perhaps by a member with other limits.
 NO_LIMIT: Final = 1 << 40
@@ -124,24 +128,79 @@ def walk_steps(root: TxnPlan, visit: Callable[[TxnPlan], None] | None = None) ->
         work += 1 + plan.size
 
 
+def encode_steps(root: TxnPlan) -> Steps[bytes]:
+    """Encode a checked transaction for the log, so that all members read the operations of `root` from it.
+
+    It works from the last byte to the first: then the size of a level is known at its start, and no level is copied.
+    """
+    pieces: list[bytes] = []
+    size = work = 0
+    pending = _list_fields(root)
+    while pending:
+        if work >= SLICE_KVS:
+            work = 0
+            yield
+        work += 1
+        number, item = pending.pop()
+        if isinstance(item, int):  # the start of a nested level; so many bytes follow its end
+            piece = _op_prefix(number, TXN, size - item)
+        elif number == _COMPARE:
+            body = _encode_known(item)
+            piece = _prefix(number, len(body)) + body
+        elif item.kind == TXN:
+            pending.append((number, size))
+            pending += _list_fields(item.request)
+            continue
+        else:
+            body = _encode_known(item.request)
+            piece = _op_prefix(number, item.kind, len(body)) + body
+        pieces.append(piece)
+        size += len(piece)
+    pieces.reverse()
+    return b"".join(pieces)
+
+
+def _list_fields(plan: TxnPlan) -> list[tuple[int, Any]]:
+    fields: list[tuple[int, Any]] = [(_COMPARE, compare) for compare in plan.compares]
+    fields += [(_SUCCESS, op) for op in plan.success]
+    fields += [(_FAILURE, op) for op in plan.failure]
+    return fields
+
+
+def _encode_known(message: Any) -> bytes:
+    message.DiscardUnknownFields()
+    body: bytes = message.SerializeToString()
+    return body
+
+
+def _op_prefix(branch: int, kind: int, size: int) -> bytes:
+    """Return the bytes before a request of `size` bytes: its RequestOp, in the field `branch`."""
+    inner = _prefix(kind, size)
+    return _prefix(branch, len(inner) + size) + inner
+
+
+def _prefix(number: int, size: int) -> bytes:
+    return encode_varint(number << 3 | 2) + encode_varint(size)
+
+
 def read_nested(span: Span, ops_max: int = NO_LIMIT) -> TxnPlan:
     """Parse one nested level. Raise EtcdError(INTERNAL) if its bytes are not a transaction, or TooManyOps."""
     is_new = ops_max != NO_LIMIT
     extra = EXTRA_FIELDS_MAX if is_new else NO_LIMIT
     data = span.data
     compares: list[Compare] = []
-    branches: dict[int, list[Op]] = {2: [], 3: []}
+    branches: dict[int, list[Op]] = {_SUCCESS: [], _FAILURE: []}
     try:
-        for number, start, stop in _fields(data, span.start, span.stop, 3 * ops_max + extra):
-            if number == 1:
+        for number, start, stop in _fields(data, span.start, span.stop, 3 * ops_max + extra, _FAILURE if is_new else 0):
+            if number == _COMPARE:
                 compares.append(_parse(Compare, data[start:stop], is_new))
             elif number in branches:
                 branches[number].append(_read_op(data, start, stop, 1 + extra, is_new))
     except (DecodeError, ValueError) as error:
         raise malformed() from error
-    if max(len(compares), len(branches[2]), len(branches[3])) > ops_max:
+    if max(len(compares), len(branches[_SUCCESS]), len(branches[_FAILURE])) > ops_max:
         raise TooManyOps
-    return TxnPlan(compares, branches[2], branches[3])
+    return TxnPlan(compares, branches[_SUCCESS], branches[_FAILURE])
 
 
 def _ops_of(messages: list[RequestOp]) -> list[Op]:
@@ -162,9 +221,7 @@ def _ops_of(messages: list[RequestOp]) -> list[Op]:
 
 def _read_op(data: bytes, start: int, stop: int, fields_max: int, is_new: bool) -> Op:
     op = Op(NOTHING, None)
-    for number, inner_start, inner_stop in _fields(data, start, stop, fields_max):
-        if is_new and op.kind == TXN and number <= TXN:
-            raise ValueError("a nested transaction is replaced, so it would enter the log unchecked")
+    for number, inner_start, inner_stop in _fields(data, start, stop, fields_max, TXN if is_new else 0):
         if number == TXN:
             op = Op(TXN, Span(data, inner_start, inner_stop))
         elif number in _MESSAGES:
@@ -173,7 +230,7 @@ def _read_op(data: bytes, start: int, stop: int, fields_max: int, is_new: bool) 
 
 
 def _parse(kind: Any, data: bytes, is_new: bool) -> Any:
-    """Nested levels enter the log as the client sent them, and a Go member ends at a field of the wrong type."""
+    """In a client's request, refuse a field of the wrong type, as etcd 3.5 and 3.6 do."""
     message = kind.FromString(data)
     unknown: Any = UnknownFieldSet(message) if is_new else ()
     if len(unknown) > EXTRA_FIELDS_MAX:
@@ -184,8 +241,13 @@ def _parse(kind: Any, data: bytes, is_new: bool) -> Any:
     return message
 
 
-def _fields(data: bytes, position: int, stop: int, fields_max: int) -> Iterator[tuple[int, int, int]]:
-    """Yield (number, start, stop) of the length-delimited fields; skip others. Raise ValueError on bad bytes."""
+def _fields(data: bytes, position: int, stop: int, fields_max: int, checked_max: int) -> Iterator[tuple[int, int, int]]:
+    """Yield (number, start, stop) of the length-delimited fields. Raise ValueError on bad bytes.
+
+    Others are unknown fields, which upstream keeps in its entries. They are skipped if their number is above
+    `checked_max`, and refused otherwise.
+    """
+    open_groups = 0
     while position < stop:
         fields_max -= 1
         if fields_max < 0:
@@ -198,13 +260,18 @@ def _fields(data: bytes, position: int, stop: int, fields_max: int) -> Iterator[
             size, position = decode_varint(data, position)
             if size > stop - position:
                 raise ValueError(f"a field of {size} bytes where {stop - position} are left")
-            yield number, position, position + size
+            if not open_groups:
+                yield number, position, position + size
             position += size
-            continue
-        if number <= TXN:
+        elif number <= checked_max and not open_groups:
             raise ValueError(f"field {number} has wire type {wire}")
-        position = _skip(data, position, wire)
-    if position > stop:
+        elif wire == 3:
+            open_groups += 1
+        elif wire == 4 and open_groups:
+            open_groups -= 1
+        else:
+            position = _skip(data, position, wire)
+    if position > stop or open_groups:
         raise ValueError("a field passes the end of its message")
 
 

@@ -1,7 +1,7 @@
 """Proposals: encodes requests and their ids as the data of log entries, and decodes them.
 
 An entry's data is an InternalRaftRequest: the request in the field whose number is its kind, and a header with the
-request id in field 100. The request's bytes are copied into it: they are a valid message already.
+request id in field 100. The request's bytes are copied into it, so the caller gives its canonical encoding.
 
 3.4 and 3.5 members also write a v2 `Request` without an InternalRaftRequest around it (member attributes, the cluster
 version, requests of v2 clients). The decoder tries InternalRaftRequest first. A v2 Request has its method string in

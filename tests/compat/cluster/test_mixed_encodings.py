@@ -1,0 +1,118 @@
+"""Unusual encodings in a mixed cluster: whichever member proposes a request, all do what upstream alone does."""
+
+from __future__ import annotations
+
+import random
+from contextlib import contextmanager
+from dataclasses import replace
+
+import pytest
+from google.protobuf.message import DecodeError
+
+from etcdkit.pb import rpc_pb2 as pb
+from etcdkit.server.repair.log_replay import walk_txn
+from etcdkit.state.mvcc.txn_plan import RANGE
+from tests.clients.machine import go_etcd
+from tests.compat.both import Client
+from tests.compat.encodings import encode_oddly, field
+from tests.compat.mixed import OURS, binary_of, wait_agreed
+from tests.compat.operations import generate
+from tests.compat.transcript import record
+from tests.reference import start_reference_etcd
+from tests.reference_cluster import start_reference_cluster
+
+OPERATIONS = 700
+PROPOSED = {
+    b"Put": pb.PutRequest,
+    b"DeleteRange": pb.DeleteRangeRequest,
+    b"Txn": pb.TxnRequest,
+    b"LeaseGrant": pb.LeaseGrantRequest,
+    b"LeaseRevoke": pb.LeaseRevokeRequest,
+    b"Alarm": pb.AlarmRequest,
+}
+
+
+@contextmanager
+def start_pair(folder, version):
+    """Give our member, and an upstream member of that version."""
+    binaries = [binary_of(OURS), go_etcd(version) / "etcd"]
+    own_flags = [[f"--behave-as={version[:3]}"], []]
+    with start_reference_cluster(folder, 2, binaries=binaries, own_flags=own_flags, steady=True) as cluster:
+        yield cluster.members
+
+
+def odd_operations(seed):
+    rng = random.Random(seed)
+    for operation in generate(seed, OPERATIONS, compactions=False):
+        try:
+            request = PROPOSED[operation.path.rpartition(b"/")[2]].FromString(operation.message)
+        except (KeyError, DecodeError):
+            continue
+        if not isinstance(request, pb.TxnRequest) or is_comparable(request):
+            yield replace(operation, message=encode_oddly(rng, request))
+
+
+def is_comparable(txn):
+    """Upstream misreads an empty `range_end` outside its log, and its members diverge if a revision does not exist."""
+    levels = walk_txn(txn)
+    ranges = [op.request for level in levels for op in level.success + level.failure if op.kind == RANGE]
+    return levels[0].may_write and not any(request.revision for request in ranges)
+
+
+def record_without_ids(endpoint, operations):
+    replies = record(endpoint, operations)
+    for reply in replies:
+        if reply.message is not None:
+            reply.message.header.CopyFrom(pb.ResponseHeader(revision=reply.message.header.revision))
+    return replies
+
+
+@pytest.mark.parametrize(("version", "seed"), [("3.5.36", 1), ("3.6.17", 2), ("3.7.4", 3)])
+def test_random_requests_mean_the_same_to_all_members(tmp_path, version, seed):
+    operations = list(odd_operations(seed))
+    for name in ("alone", "pair"):
+        (tmp_path / name).mkdir()
+    with start_reference_etcd(tmp_path / "alone", binary=go_etcd(version) / "etcd") as alone:
+        expected = record_without_ids(alone.endpoint, operations)
+
+    actual = []
+    with start_pair(tmp_path / "pair", version) as members:
+        half = len(operations) // 2
+        for proposer, share in zip(members, (operations[:half], operations[half:]), strict=True):
+            actual += record_without_ids(proposer.endpoint, share)
+            wait_agreed(members)
+
+    assert sum(reply.code == 0 for reply in expected) > half
+    for operation, theirs, ours in zip(operations, expected, actual, strict=True):
+        assert ours == theirs, f"{operation.text}\n{operation.message[:500]}\n-- real --\n{theirs}\n-- ours --\n{ours}"
+
+
+def test_an_empty_range_end_in_a_nested_deletion_means_one_key(tmp_path):
+    deletion = field(1, b"a") + field(2, b"")
+    with start_pair(tmp_path, "3.5.36") as (ours, real), Client(ours.endpoint) as client:
+        for key in (b"a", b"b"):
+            client.call("KV/Put", pb.PutRequest(key=key), pb.PutResponse)
+
+        assert client.status("KV/Txn", field(2, field(4, field(2, field(3, deletion))))) == (0, "")
+
+        with Client(real.endpoint) as witness:
+            left = witness.call("KV/Range", pb.RangeRequest(key=b"a", range_end=b"z"), pb.RangeResponse)
+        assert [kv.key for kv in left.kvs] == [b"b"]
+
+
+def test_text_that_would_end_a_member_of_3_7_is_refused(tmp_path):
+    bad = b"\xff"
+    requests = [
+        ("Auth/UserGet", pb.AuthUserGetRequest(name=bad)),
+        ("Auth/UserAdd", pb.AuthUserAddRequest(name=bad, password=b"p")),
+        ("Auth/UserChangePassword", pb.AuthUserChangePasswordRequest(name=b"u", hashedPassword=bad)),
+        ("Auth/UserGrantRole", pb.AuthUserGrantRoleRequest(user=bad, role=b"r")),
+        ("Auth/RoleDelete", pb.AuthRoleDeleteRequest(role=bad)),
+    ]
+    with start_pair(tmp_path, "3.7.4") as members:
+        with Client(members[0].endpoint) as client, Client(members[1].endpoint) as witness:
+            for method, request in requests:
+                message = request.SerializeToString()
+                assert client.status(method, message) == witness.status(method, message), method
+            assert client.status("Auth/RoleAdd", field(1, "rôle".encode())) == (0, "")
+        wait_agreed(members)
