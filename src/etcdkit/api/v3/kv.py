@@ -45,7 +45,9 @@ _parse_compaction = rpc_pb2.CompactionRequest.FromString
 _KEY: Final = 0x0A
 _VALUE: Final = 0x12
 _LEASE: Final = 0x18
-_FLAGS: Final = (0x20, 0x28, 0x30)
+_PREV_KV: Final = 0x20
+_IGNORE_VALUE: Final = 0x28
+_IGNORE_LEASE: Final = 0x30
 
 
 class KvApi:
@@ -145,17 +147,19 @@ def is_canonical_put(body: bytes) -> bool:
     position = previous_tag = 0
     while position < len(body):
         tag = body[position]
-        if tag <= previous_tag:
+        if tag <= previous_tag or tag not in (_KEY, _VALUE, _LEASE, _PREV_KV, _IGNORE_VALUE, _IGNORE_LEASE):
             return False
-        try:
-            number, position = decode_varint(body, position + 1)
-        except ValueError:
+        # Only lengths are decoded: a lease id is a long integer, which is slow in compiled code.
+        first = last = position + 1
+        while body[last] > 127:
+            last += 1
+        if body[last] == 0 or (last - first == 9 and body[last] > 1):  # empty, padded, or more than 64 bits
             return False
-        if body[position - 1] == 0:  # the field is empty, or its number is padded
-            return False
-        if tag == _KEY or tag == _VALUE:
-            position += number
-        elif tag != _LEASE and (tag not in _FLAGS or number != 1):
+        position = last + 1
+        if tag in (_KEY, _VALUE):
+            size, _ = decode_varint(body, first)
+            position += size
+        elif tag != _LEASE and body[first] != 1:
             return False
         previous_tag = tag
     return True
