@@ -127,7 +127,9 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     maintenance = MaintenanceApi(
         dispatcher, header, server.upkeep.maintenance, server.cluster.leader_transfer, server.cluster.downgrades, tasks
     )
-    auth = AuthApi(service, dispatcher, header, permissions.auth, server.passwords, server.log)
+    auth = AuthApi(
+        service, dispatcher, header, permissions.auth, server.passwords, server.log, server.peers.may_run_upstream
+    )
     common_name = _common_name if config.client_cert_auth else no_common_name
     authenticator = Authenticator(permissions.auth, server.log, common_name)
     permission = StreamPermission(authenticator, permissions)

@@ -116,3 +116,11 @@ def test_text_that_would_end_a_member_of_3_7_is_refused(tmp_path):
                 assert client.status(method, message) == witness.status(method, message), method
             assert client.status("Auth/RoleAdd", field(1, "rôle".encode())) == (0, "")
         wait_agreed(members)
+
+
+def test_a_cluster_without_upstream_members_accepts_such_text(tmp_path):
+    binaries, flags = [binary_of(OURS)] * 2, ["--behave-as=3.7"]
+    with start_reference_cluster(tmp_path, 2, binaries=binaries, flags=flags, steady=True) as cluster:
+        for member, name in zip(cluster.members, (b"\xfe", b"\xff"), strict=True):
+            with Client(member.endpoint) as client:
+                assert client.status("Auth/RoleAdd", field(1, name)) == (0, "")

@@ -41,6 +41,7 @@ class AuthApi:
         auth: AuthStore,
         passwords: PasswordHasher,
         log: logging.Logger,
+        may_have_upstream_peers: Callable[[], bool],
     ) -> None:
         self._service = service
         self._dispatcher = dispatcher
@@ -48,6 +49,7 @@ class AuthApi:
         self._auth = auth
         self._passwords = passwords
         self._log = log
+        self._may_have_upstream_peers = may_have_upstream_peers
         self.auth_enable = self._proposing(kinds.AUTH_ENABLE, rpc_pb2.AuthEnableRequest)
         self.auth_disable = self._proposing(kinds.AUTH_DISABLE, rpc_pb2.AuthDisableRequest)
         self.auth_status = self._proposing(kinds.AUTH_STATUS, rpc_pb2.AuthStatusRequest)
@@ -72,15 +74,20 @@ class AuthApi:
 
     def _proposing(self, kind: int, request_type: type[Message]) -> Callable[[Call], None]:
         def propose(call: Call, request: Any) -> None:
-            self._auth.check_proposal(request)
+            self._check_proposal(request)
             self._dispatcher.propose(call, kind, request, request.SerializeToString())
 
         return unary(request_type.FromString, propose)
 
+    def _check_proposal(self, request: Any) -> None:
+        """Members of etcdkit can read every request, so a cluster of them accepts what earlier releases did."""
+        if self._may_have_upstream_peers():
+            self._auth.check_proposal(request)
+
     # -- requests with passwords
 
     def _user_add(self, call: Call, request: rpc_pb2.AuthUserAddRequest) -> None:
-        self._auth.check_proposal(request)
+        self._check_proposal(request)
         password, request.password = request.password, b""
         if request.options.no_password:
             self._dispatcher.propose(call, kinds.AUTH_USER_ADD, request, request.SerializeToString())
@@ -90,7 +97,7 @@ class AuthApi:
 
     def _change_password(self, call: Call, request: rpc_pb2.AuthUserChangePasswordRequest) -> None:
         """Without a password, store the hash of the request. If that is empty too, password login is disabled."""
-        self._auth.check_proposal(request)
+        self._check_proposal(request)
         password, request.password = request.password, b""
         if not password:
             self._dispatcher.propose(call, kinds.AUTH_USER_CHANGE_PASSWORD, request, request.SerializeToString())

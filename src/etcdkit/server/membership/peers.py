@@ -95,6 +95,11 @@ class Peers:
         is_removed = self._membership.is_removed(member_id) and self._removals.may_tell(member_id)
         return is_removed and not self._raft_loop.has_failed
 
+    def may_run_upstream(self) -> bool:
+        """Return whether any other member is not known to run etcdkit."""
+        others = [member.id for member in self._membership.get_members() if member.id != self._member_id]
+        return not all(self.network.runs_etcdkit(member_id) for member_id in others)
+
     def report_unreachable(self, member_id: int) -> None:
         self._raft_loop.report_unreachable(member_id)
 
