@@ -7,6 +7,7 @@ import pty
 import re
 import select
 import shutil
+import signal
 import subprocess
 import sys
 import termios
@@ -128,6 +129,41 @@ def test_files_and_the_names_in_a_restore(shell):
     member_id = int.from_bytes(hashlib.sha1(b"http://localhost:2380" + RAW).digest()[:8])
     with log.open("rb") as file:
         assert b'{"id":%d,"peerURLs":["http://localhost:2380"],"name":"%b"}' % (member_id, TEXT) in file.read(4096)
+
+
+def test_stores_and_backup_folders_under_such_a_name(shell, locale):
+    if not locale:
+        pytest.skip("upstream has neither")
+    name = b"Z\xc3\xa4rich"  # printable in each of the locales
+
+    def utl(*words):
+        return shell.run(*words, program="etcdutl")
+
+    saved = shell.run("snapshot", "save", "--keep=2", name).split()[-1]
+    utl("snapshot", "restore", saved, b"--data-dir=" + RAW)
+    data_dir = shell.folder / os.fsdecode(RAW)
+    start_reference_etcd(shell.folder, binary=ours_binary("etcd"), data_dir=data_dir).stop()
+
+    assert b"store state: intact" in utl("inspect", RAW)
+    utl("defrag", b"--data-dir=" + RAW)
+    utl("snapshot", "restore", RAW, b"--data-dir=again" + RAW)
+
+
+def test_ctrl_c_at_a_password_restores_the_echo(tmp_path):
+    keyboard, terminal = pty.openpty()
+    command = [ours_binary("etcdctl"), f"--endpoints=unix://{tmp_path}/none", "--user=root", "get", "k"]
+    with (
+        open(keyboard),
+        open(terminal),
+        subprocess.Popen(command, stdin=terminal, stdout=subprocess.PIPE, env=clean_environment()) as asking,
+    ):
+        try:
+            read_until(asking, b"Password: ")
+            asking.send_signal(signal.SIGINT)
+            assert asking.wait(PATIENCE_SECONDS) == -signal.SIGINT
+        finally:
+            asking.kill()
+        assert termios.tcgetattr(terminal)[3] & termios.ECHO
 
 
 def test_api_2(shell):

@@ -6,8 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from etcdkit.admin.access import AdminLog
-from etcdkit.base.key_text import safe_text
-from etcdkit.cli.common.output import print_error
+from etcdkit.cli.common.output import print_error, safe_message
 from etcdkit.cli.common.zap import console_line, log_line
 
 _FAILED: Final = "failed to receive from snapshot stream; closing"
@@ -33,13 +32,13 @@ _RESTORE_CALLERS: Final = {
 
 class PrintedLog(AdminLog):
     def info(self, text: str) -> None:
-        print(safe_text(text), flush=True)
+        print(safe_message(text), flush=True)
 
     def warn(self, text: str) -> None:
-        print_error(f"Warning: {safe_text(text)}\n")
+        print_error(f"Warning: {safe_message(text)}\n")
 
     def error(self, text: str) -> None:
-        print_error(f"Error: {safe_text(text)}\n")
+        print_error(f"Error: {safe_message(text)}\n")
 
     def rescued(self, report: str) -> None:
         print_error(report)

@@ -53,6 +53,6 @@ def exit_of(error: AdminError | StorageError) -> Exit:
     """The text may have URLs and errors of a cluster, which must not steer the terminal."""
     if isinstance(error, Exit):
         return error
-    from etcdkit.base.key_text import safe_text
+    from etcdkit.cli.common.output import safe_message
 
-    return Exit(_CODES.get(type(error), ERROR), "\n".join(map(safe_text, command_text(error).split("\n"))))
+    return Exit(_CODES.get(type(error), ERROR), "\n".join(map(safe_message, command_text(error).split("\n"))))

@@ -59,6 +59,15 @@ def keep_directory_bytes(text: str) -> str:
         return text
 
 
+def safe_message(text: str) -> str:
+    """Return `safe_text`, but keep the bytes that a legacy locale can print: a path must stay usable."""
+    from etcdkit.base.key_text import safe_text  # it loads compiled code, which a start does not need
+
+    text = keep_directory_bytes(text)
+    as_shown = to_bytes(text).decode(sys.getfilesystemencoding(), "surrogateescape")
+    return text if as_shown.isprintable() else safe_text(text)
+
+
 def _dying(stream: TextIO | None) -> TextIO:
     if stream is None:  # The shell closed it: `etcdctl ... >&-`.
         return open(os.devnull, "w")  # noqa: SIM115

@@ -6,7 +6,11 @@ answers in.
 
 from __future__ import annotations
 
+import signal
 import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Final
 
 from etcdkit.base.go_text import to_bytes
@@ -49,18 +53,38 @@ def _ask_terminal(question: str) -> bytes:
         from getpass import getpass
 
         return to_bytes(getpass(question, stream=sys.stdout))
-    import termios
-
-    before = termios.tcgetattr(sys.stdin)
-    silent = list(before)
-    silent[LOCAL_MODES] &= ~termios.ECHO
-    termios.tcsetattr(sys.stdin, termios.TCSAFLUSH, silent)
-    try:
+    with _hidden_input():
         print(question, end="", flush=True)
         line = sys.stdin.buffer.readline()
-    finally:
-        termios.tcsetattr(sys.stdin, termios.TCSAFLUSH, before)
     print(flush=True)
     if not line:
         raise EOFError
     return line.rstrip(b"\r\n")
+
+
+@contextmanager
+def _hidden_input() -> Iterator[None]:
+    """Turn the terminal's echo off. Ctrl-C may end the process without any clean-up, so it restores the echo first."""
+    import termios
+
+    before, handler = termios.tcgetattr(sys.stdin), signal.getsignal(signal.SIGINT)
+    is_interruptible = handler != signal.SIG_IGN and threading.current_thread() is threading.main_thread()
+    silent = list(before)
+    silent[LOCAL_MODES] &= ~termios.ECHO
+
+    def restore() -> None:
+        termios.tcsetattr(sys.stdin, termios.TCSAFLUSH, before)
+        if is_interruptible:
+            signal.signal(signal.SIGINT, handler)
+
+    def interrupt(*_: object) -> None:
+        restore()
+        signal.raise_signal(signal.SIGINT)
+
+    if is_interruptible:
+        signal.signal(signal.SIGINT, interrupt)
+    try:
+        termios.tcsetattr(sys.stdin, termios.TCSAFLUSH, silent)
+        yield
+    finally:
+        restore()

@@ -9,10 +9,9 @@ from pathlib import Path
 
 from etcdkit.admin.advice import check_not_left_behind
 from etcdkit.admin.errors import file_errors, reason_of
-from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import PANICKED, Exit
 from etcdkit.cli.common.lock_wait import wait_unlocked
-from etcdkit.cli.common.output import print_error
+from etcdkit.cli.common.output import print_error, safe_message
 
 
 def wait_closed(path: str, seconds_max: float | None) -> None:
@@ -52,4 +51,4 @@ def warn_of_later_requests(path: str, wal_dir: str = "") -> None:
 
     later = find_later_requests(path, wal_dir)
     if later and later.is_certain:
-        print_error(f"Warning: {safe_text(later.warning)}\n")
+        print_error(f"Warning: {safe_message(later.warning)}\n")

@@ -78,7 +78,7 @@ class _NewFile:
         self._added_bytes = self._written_bytes = 0
         self._check_room()
         self._env = lmdb.open(
-            os.fspath(path),
+            os.fsencode(path),
             subdir=False,
             lib_version=ENGINES[OWN_FORMAT],
             map_size=choose_map_bytes(expected_bytes, 0),

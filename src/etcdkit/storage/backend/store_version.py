@@ -90,7 +90,7 @@ class StoreVersion:
             if not readonly:
                 _allocate_lock_file(_lock_file_of(path))
             self.env = lmdb.open(
-                os.fspath(path),
+                os.fsencode(path),  # lmdb refuses a str with surrogate escapes
                 subdir=False,
                 lib_version=ENGINES[file_format],
                 map_size=self._map_bytes,

@@ -24,7 +24,7 @@ from etcdkit.base.go_text import human_bytes, join_escapes, to_bytes, to_text
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.common.output import print_error
+from etcdkit.cli.common.output import print_error, safe_message
 from etcdkit.cli.etcdutl.session import OfflineSession
 
 
@@ -46,29 +46,29 @@ def run_verify(session: OfflineSession) -> None:
         try:
             summary = verify_archive(Path(name), check_hash=not session.flags.boolean("skip-hash-check"))
         except ArchiveDamaged as error:
-            print_error(safe_text(f"{name} is {'corrupt' if os.path.lexists(name) else 'missing'}: {error}") + "\n")
+            print_error(safe_message(f"{name} is {'corrupt' if os.path.lexists(name) else 'missing'}: {error}") + "\n")
             failures += 1
         else:
             print(json.dumps({"file": join_escapes(name), **asdict(summary)}) if is_json else _describe(name, summary))
     problems = [f"{failures} of {len(names)} files are corrupt"] * bool(failures) + gaps
     if problems:
-        raise Exit(ERROR, "\n".join(map(safe_text, problems)))
+        raise Exit(ERROR, "\n".join(map(safe_message, problems)))
 
 
 def _read_folder(folder: Path) -> list[History]:
     if histories := list_histories(folder):
         return histories
-    raise Exit(ERROR, safe_text(f"{folder} has no archives of `etcdctl snapshot save --keep`"))
+    raise Exit(ERROR, safe_message(f"{folder} has no archives of `etcdctl snapshot save --keep`"))
 
 
 def _describe(name: str, summary: ArchiveSummary) -> str:
     return "\n".join(
         [
-            f"{safe_text(name)} is sound: {human_bytes(summary.bytes_total)}, revision {summary.revision}, "
+            f"{safe_message(name)} is sound: {human_bytes(summary.bytes_total)}, revision {summary.revision}, "
             f"compacted at {summary.compact_revision}",
             f"  {summary.keys} keys with {summary.revisions} changes, {summary.leases} leases, {summary.users} users, "
             f"{summary.roles} roles, {summary.members} members",
-            *(f"  note: {safe_text(note)}" for note in summary.notes),
+            *(f"  note: {safe_message(note)}" for note in summary.notes),
         ]
     )
 
@@ -140,7 +140,7 @@ def _open(path: str, revision: int = 0) -> Contents:
     if os.path.isdir(path):
         raise AdminError("this is a directory: name one archive; `etcdutl snapshot ls --long` shows their revisions")
     if is_incremental(path):
-        print_error(safe_text(f"Warning: {path} is incremental: it lacks all keys that did not change in it") + "\n")
+        print_error(safe_message(f"Warning: {path} is incremental: it lacks all keys that did not change in it") + "\n")
     return Contents(Path(path), revision)
 
 
@@ -167,4 +167,4 @@ def _reported(path: str) -> Iterator[None]:
     try:
         yield
     except (AdminError, StorageError) as error:
-        raise Exit(ERROR, safe_text(f"{path}: {error}")) from None
+        raise Exit(ERROR, safe_message(f"{path}: {error}")) from None

@@ -12,7 +12,7 @@ from typing import Final
 from etcdkit.admin.errors import file_errors
 from etcdkit.base.go_text import to_text
 from etcdkit.base.ids import format_id
-from etcdkit.base.key_text import safe_text
+from etcdkit.cli.common.output import safe_message
 from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.datadir.decide import decide
@@ -51,7 +51,7 @@ def run(session: OfflineSession) -> None:
     for part, fields in report.items():
         for name, value in fields.items():
             if value != "":
-                print(safe_text(f"{part} {name.replace('_', ' ')}: {value}"))
+                print(safe_message(f"{part} {name.replace('_', ' ')}: {value}"))
 
 
 def _describe_log(facts: Facts) -> Fields:
