@@ -105,7 +105,7 @@ def start_control_plane(box):
     box.start(reference_binary("etcd"), "--unsafe-no-fsync")
     flags = f"""
         --advertise-address={ADDRESS} --service-cluster-ip-range={SERVICE_NETWORK} --etcd-servers=http://localhost:2379
-        --tls-cert-file=node.crt --tls-private-key-file=node.key --token-auth-file=users.csv
+        --tls-cert-file=node.crt --tls-private-key-file=node.key --token-auth-file=users.csv --authorization-mode=RBAC
         --service-account-issuer=node --service-account-key-file=node.key --service-account-signing-key-file=node.key
     """
     server = box.start("kube-apiserver", *flags.split())
