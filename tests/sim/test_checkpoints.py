@@ -91,6 +91,26 @@ def test_the_lease_ends_early_if_only_applied_checkpoints_count(monkeypatch):
     assert "expired at" in find_fault(renew_behind_a_checkpoint_in_flight)
 
 
+def renew_at_a_leader_that_has_forgotten_the_checkpoint(run):
+    first, second = grant(run, 1)
+    wait_checkpointed(run, first, 1)
+    wait_checkpointed(run, second, 1)
+    lessor = second.server.state.lessor
+    lessor._checkpoint_interval_seconds = SHORT_INTERVAL_SECONDS
+    lessor.find(1).remaining_ttl = 0  # as after a restart, if checkpoints are not persisted
+    first.loop.enter(first.server.raft.transfer_leader, second.member_id)
+    run.wait(lambda: lessor.is_primary)
+    run.ask(second, Renew(1))
+    fail_over(run, second)
+
+
+def test_a_new_leader_resets_a_checkpoint_that_only_others_know(monkeypatch):
+    assert find_fault(renew_at_a_leader_that_has_forgotten_the_checkpoint) == ""
+
+    monkeypatch.setattr(Checkpoints, "on_promotion", lambda self: None)
+    assert "expired at" in find_fault(renew_at_a_leader_that_has_forgotten_the_checkpoint)
+
+
 def test_a_lease_without_a_checkpoint_is_renewed_without_the_log():
     def scenario(run):
         leader, follower = grant(run, 1)

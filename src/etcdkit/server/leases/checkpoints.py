@@ -5,7 +5,9 @@ promise the whole TTL only if no checkpoint counts: none is applied, and none is
 
 Rules
   * One proposal is in flight at a time, and only in this leader's term. So once it is applied, each earlier one is
-    applied or lost, and the lessor knows all checkpoints.
+    applied or lost.
+  * A member forgets checkpoints that are not persisted when it restarts or gets a snapshot, while others keep them. So
+    a new leader takes each long lease for checkpointed, until it has written a checkpoint or a reset itself.
   * Resets go first, because clients wait for them.
 
 Upstream: lessor.Renew, which waits for the reset of an applied checkpoint, but overlooks one in flight.
@@ -41,13 +43,16 @@ class Checkpoints:
         self._clock = clock
         self._tasks = tasks
         self._unapplied: set[int] = set()  # leases with a proposed checkpoint that may still be applied
+        self._inherited: set[int] = set()  # leases whose checkpoint of an earlier term only others may know
         self._resets: dict[int, asyncio.Future[bool]] = {}  # by lease; the result is whether the reset has succeeded
         self._proposing: asyncio.Task[None] | None = None
 
     def may_shorten(self, lease_id: int) -> bool:
         """Return whether the next leader could give this lease less than its whole TTL."""
         lease = self._lessor.find(lease_id)
-        return lease is not None and (lease.remaining_ttl > 0 or lease_id in self._unapplied)
+        if lease is None:
+            return False
+        return lease.remaining_ttl > 0 or lease_id in self._unapplied or lease_id in self._inherited
 
     async def wait_reset(self, lease_id: int) -> None:
         """Wait until the log has cleared the lease's checkpoint. Raise NotPrimary if this leader cannot do that."""
@@ -70,6 +75,9 @@ class Checkpoints:
             checkpoints = [LeaseCheckpoint(ID=lease_id, remaining_TTL=seconds) for lease_id, seconds in due]
             self._proposing = self._tasks.start(self._commit(LeaseCheckpointRequest(checkpoints=checkpoints)))
 
+    def on_promotion(self) -> None:
+        self._inherited = self._lessor.find_long_leases()
+
     def on_leader_change(self) -> None:
         """A leader renews leases only after it has applied all entries of earlier terms, so it can forget them."""
         if self._proposing is not None:
@@ -82,6 +90,7 @@ class Checkpoints:
             # The entry stops at a lease that has ended. The resets after that one are proposed again.
             with suppress(LeaseNotFound):
                 await self._propose(request)
+                self._inherited.difference_update(checkpoint.ID for checkpoint in request.checkpoints)
         except EtcdError:
             self._give_up()
             return

@@ -93,6 +93,7 @@ class Leases:
         """This member leads, and has applied an entry of its term: from now on leases can be renewed, and expire."""
         self.waits_for_term = False
         self._lessor.promote(self.clock(), self._election_timeout_seconds)
+        self._checkpoints.on_promotion()
 
     def end_expired(self) -> None:
         """Propose the revocation of expired leases, and checkpoints. Call it a few times a second."""

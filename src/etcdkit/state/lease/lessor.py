@@ -278,6 +278,12 @@ class Lessor:
                 self._schedule_checkpoint(lease, now)
         return due
 
+    def find_long_leases(self) -> set[int]:
+        """Return the ids of the leases that last long enough to get checkpoints."""
+        if not self._are_checkpoints_on:
+            return set()
+        return {lease.lease_id for lease in self._leases.values() if lease.ttl > self._checkpoint_interval_seconds}
+
     def _schedule_checkpoint(self, lease: Lease, now: float) -> None:
         if self._are_checkpoints_on and lease.effective_ttl > self._checkpoint_interval_seconds:
             lease.checkpoint_at = now + self._checkpoint_interval_seconds
