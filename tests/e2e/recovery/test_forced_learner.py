@@ -23,8 +23,9 @@ def test_it_becomes_the_only_voter_with_its_data(tmp_path, was_forced_by):
             learner.restart(binary=ruining, flags=["--force-new-cluster"], wait=False)
             assert learner.running.process.wait(PATIENCE_SECONDS) != 0
 
-        for flags in (["--force-new-cluster"], []):
-            learner.restart(binary=ours, flags=flags)
+        for binary, flags in ((ours, ["--force-new-cluster"]), (ours, []), (ruining or ours, [])):
+            learner.restart(binary=binary, flags=flags)
+            wait_until(lambda: learner.count("saved snapshot"))
 
             assert cluster.ctl("get", "key") == "key\nkept\n"
             assert cluster.ctl("put", "new", "value") == "OK\n"

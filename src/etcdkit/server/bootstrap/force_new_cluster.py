@@ -38,6 +38,10 @@ def force_new_cluster(recovered: Recovered, membership: ClusterMembership) -> No
     member_id, hard_state = recovered.member_id, recovered.hard_state
     kept = _without_own_removal(member_id, recovered.entries, hard_state.commit)
     _dry_run(membership, kept.conf_changes())
+    own = membership.find_member(member_id)
+    if own is not None and own.is_learner:
+        # Release 1.0.0 may have left a removal of the last voter. A snapshot keeps other programs from that entry.
+        recovered.is_snapshot_unsaved = True
     last_index = recovered.snapshot.index + len(kept)
     # The hard state's term may be older than that of the last entry, after a torn write.
     term = max(hard_state.term, kept.last_id().term, 1)
