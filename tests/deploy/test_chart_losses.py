@@ -31,7 +31,8 @@ def check_refused(release, steps, message):
     """The steps fail with the message, and change neither the release nor a pod on a live node."""
     read_state = """
         helm get values etcd
-        kubectl get pods --field-selector=spec.nodeName!=dead --output=custom-columns=:.metadata.uid,:.metadata.deletionTimestamp
+        kubectl get pods --field-selector=spec.nodeName!=dead \
+            --output=custom-columns=:.metadata.uid,:.metadata.deletionTimestamp
     """
     before = release.shell(read_state)
     with pytest.raises(AssertionError, match=message):

@@ -25,7 +25,8 @@ PORTABLE = {
     "select": "POLLOUT poll select",
     "signal": """
         ITIMER_REAL SIGABRT SIGALRM SIGBUS SIGCONT SIGINT SIGIO SIGKILL SIGPIPE SIGPROF SIGQUIT SIGSEGV SIGSTOP SIGTERM
-        SIGUSR1 SIGUSR2 SIGVTALRM SIGXCPU SIG_DFL SIG_IGN Signals setitimer siginterrupt signal strsignal
+        SIGUSR1 SIGUSR2 SIGVTALRM SIGXCPU SIG_DFL SIG_IGN Signals getsignal raise_signal setitimer siginterrupt signal
+        strsignal
     """,
     "socket": """
         AF_INET AF_INET6 AF_UNIX AddressFamily IPPROTO_IPV6 IPPROTO_TCP IPV6_V6ONLY MSG_PEEK SHUT_RDWR SHUT_WR

@@ -14,14 +14,15 @@ from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
 
 
-def _store_of_one_member() -> bytes:
+def _store_of_two_members() -> bytes:
     store = V2Store()
     store.create("/0/members/1f/raftAttributes", '{"peerURLs":["http://localhost:2380"]}')
+    store.create("/0/members/1/raftAttributes", '{"peerURLs":["http://localhost:2381"]}')
     return store.dump()
 
 
 METADATA = etcdserver_pb2.Metadata(NodeID=1, ClusterID=2)
-SNAPSHOT = Snapshot(_store_of_one_member(), index=2, term=1, conf_state=ConfState([1]))
+SNAPSHOT = Snapshot(_store_of_two_members(), index=2, term=1, conf_state=ConfState([1]))
 REMOVAL = raft_pb2.ConfChange(type=raft_pb2.ConfChangeRemoveNode, node_id=0x1F)
 V2_PUT = RequestV2("PUT", "/1/x", "v").encode(7)
 V3_PUT = raft_internal_pb2.InternalRaftRequest(put=rpc_pb2.PutRequest(key=b"k")).SerializeToString()

@@ -54,7 +54,7 @@ def test_every_entry_keeps_its_place_and_is_committed(tmp_path: Path, with_v3: b
     v2store = V2Store()
     v2store.recovery(Snapshotter(target.snap).load_newest_available([start]).data)
     assert v2store.find_value("/1/x") == "v" and v2store.list_children("/0/members") == []
-    assert v2store.list_children("/1/queue") == [f"/1/queue/{6:020}"]  # as the member named it
+    assert v2store.list_children("/1/queue") == [f"/1/queue/{7:020}"]  # as the member named it
     assert ignored == [*MEMBERSHIP, *([] if with_v3 else ["ignoring v3 raft entry"])]
     assert [(entry.index, entry.type) for entry in contents.entries] == [(at, ENTRY_NORMAL) for at in range(3, 8)]
     assert [entry.data for entry in contents.entries] == [b"", b"", b"", V3_PUT if with_v3 else b"", b""]
