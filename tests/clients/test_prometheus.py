@@ -71,12 +71,13 @@ def test_alerts_and_panels(tmp_path: Path) -> None:
 
             leader = cluster.leader()
             leader.kill()
-            wait_until(lambda: ("EtcdkitMemberDown", leader.endpoint) in prometheus.firing(), "its alert")
-            assert bad_alerts(prometheus) == {("EtcdkitMemberDown", leader.endpoint)}
+            expected = {("EtcdkitMemberDown", leader.endpoint), ("EtcdkitMemberUnreachable", "")}
+            wait_until(lambda: expected <= prometheus.firing(), "its alerts")
+            assert bad_alerts(prometheus) == expected
 
             second, third = (member for member in cluster.members if member is not leader)
             second.kill()
-            expected = {("EtcdkitMemberDown", member.endpoint) for member in (leader, second)}
+            expected |= {("EtcdkitMemberDown", second.endpoint)}
             expected |= {("EtcdkitQuorumAtRisk", ""), ("EtcdkitNoLeader", third.endpoint)}
             wait_until(lambda: expected <= prometheus.firing(), "the alerts of a lost majority")
             assert bad_alerts(prometheus) == expected

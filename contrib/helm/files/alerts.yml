@@ -7,6 +7,19 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations: {summary: "Member {{ $labels.instance }} does not answer."}
+      # A Pending pod is no target of Prometheus, so only its peers can report it. The second part ends the wait as soon
+      # as they are connected again: otherwise several restarts would add up.
+      - alert: EtcdkitMemberUnreachable
+        expr: "sum by (job, To) (rate(etcd_network_peer_sent_failures_total[5m]) unless on (job, instance, To) label_replace(etcd_network_active_peers > 0, \"To\", \"$1\", \"Remote\", \"(.*)\")) > 0.01"
+        for: 10m
+        labels: {severity: critical}
+        annotations: {summary: "Members of {{ $labels.job }} cannot reach the member {{ $labels.To }}."}
+      # If the only member is Pending, or all are, no peer is left. It ends after an hour: the cluster may be deleted.
+      - alert: EtcdkitAllMembersGone
+        expr: "count by (job) (count_over_time(up{job=~\".*etcd.*\"}[1h])) unless count by (job) (up{job=~\".*etcd.*\"})"
+        for: 10m
+        labels: {severity: critical}
+        annotations: {summary: "Prometheus no longer has a target for any member of {{ $labels.job }}."}
       - alert: EtcdkitNoLeader
         expr: "etcd_server_has_leader == 0"
         for: 1m
@@ -112,9 +125,9 @@ groups:
         expr: "etcd_backup_last_attempt_successful == 0"
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "Backups fail at {{ $labels.instance }}: the log of the backup command has the cause."}
+        annotations: {summary: "Backups fail at {{ $labels.instance }}{{ with $labels.directory }} in {{ . }}{{ end }}: the log of the backup command has the cause."}
       - alert: EtcdkitBackupTooOld
         expr: "time() - etcd_backup_newest_timestamp_seconds > 2 * etcd_backup_period_seconds + 600"
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "The newest backup at {{ $labels.instance }} is {{ $value | humanizeDuration }} old."}
+        annotations: {summary: "The newest backup at {{ $labels.instance }}{{ with $labels.directory }} in {{ . }}{{ end }} is {{ $value | humanizeDuration }} old."}

@@ -27,6 +27,7 @@ RULES: Final = REPOSITORY / "contrib/prometheus/alerts.yml"
 DASHBOARD: Final = REPOSITORY / "contrib/grafana/etcdkit.json"
 NAME: Final = re.compile(r"\b(?:etcd|etcdkit|grpc|process|os)_[a-z_]+\b(?!=)")
 LABELS: Final = re.compile(r"\{[^}]*\}|\((?:job|instance|grpc_|le|To|op)[^)]*\)")
+FAILURES: Final = "etcd_network_peer_sent_failures_total"
 # Families whose children need what does not happen here, for their names are checked against the table.
 NEEDS_PEERS_OR_TLS: Final = ("etcd_network_", "etcdkit_certificate_")
 
@@ -128,6 +129,37 @@ def test_backup_alerts_fire_for_lasting_failures_and_old_archives(tmp_path):
         "exp_samples": [
             {"labels": '{alertname="EtcdkitBackupFails",instance="failing"}', "value": 1},
             {"labels": '{alertname="EtcdkitBackupTooOld",instance="ended"}', "value": 1},
+        ],
+    }
+    check_rules(tmp_path, series, firing)
+
+
+def test_members_without_a_target_are_missed_but_restarts_are_not(tmp_path):
+    """Each job has one member that Prometheus scrapes, and its peer b. Any alert after minute 20 counts."""
+    minutes_down = {
+        "etcd-pending": range(15, 41),
+        "etcd-slow-restart": range(15, 24),
+        "etcd-many-restarts": range(0, 41, 3),
+        "etcd-back": range(0, 19),
+    }
+    series = {'up{job="etcd-alone"}': "1x15 stale", 'up{job="etcd-moved"}': "1x15 stale _x7 1x20"}
+    for job, down in minutes_down.items():
+        failures = [600 * sum(each <= minute for each in down) for minute in range(41)]
+        active = [int(minute not in down) for minute in range(41)]
+        series[f'up{{job="{job}",instance="a"}}'] = "1x40"
+        series[f'{FAILURES}{{job="{job}",instance="a",To="b"}}'] = " ".join(map(str, failures))
+        series[f'etcd_network_active_peers{{job="{job}",instance="a",Remote="b"}}'] = " ".join(map(str, active))
+    # A removed member stays inactive for good, and one that was never reached has no such series.
+    series[f'{FAILURES}{{job="etcd-removed",instance="a",To="b"}}'] = "0x15 600 1200x25"
+    series['etcd_network_active_peers{job="etcd-removed",instance="a",Remote="b"}'] = "1x15 0x25"
+    series[f'{FAILURES}{{job="etcd-never-seen",instance="a",To="b"}}'] = "0+600x40"
+    firing = {
+        "expr": 'count by (alertname, job) (count_over_time(ALERTS{alertstate="firing"}[20m]))',
+        "eval_time": "40m",
+        "exp_samples": [
+            {"labels": '{alertname="EtcdkitMemberUnreachable",job="etcd-pending"}', "value": 1},
+            {"labels": '{alertname="EtcdkitMemberUnreachable",job="etcd-never-seen"}', "value": 1},
+            {"labels": '{alertname="EtcdkitAllMembersGone",job="etcd-alone"}', "value": 1},
         ],
     }
     check_rules(tmp_path, series, firing)
