@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
+from urllib.parse import quote
 
 from etcdkit.admin.archive.folder import is_pending, saved_seconds
 from etcdkit.admin.archive.history import History
@@ -19,10 +20,30 @@ from etcdkit.admin.backup.folder import replace_text
 
 # The collector runs as another user, and the file has no secrets.
 METRICS_MODE: Final = 0o644
+# The collector reads only such files.
+COLLECTED_SUFFIX: Final = ".prom"
+
+
+def format_labels(folder: Path, metrics_file: str) -> str:
+    """Return what tells the series of this backup from those of another one: the collector drops equal series.
+
+    Only a --metrics-file can share the collector's directory with another backup's. All other files stay without
+    labels, because the probes of released charts search them for a line.
+    """
+    if not metrics_file.endswith(COLLECTED_SUFFIX):
+        return ""
+    # Quoted as in a URL, because the collector rejects a whole file for one stray quote or byte.
+    return f'{{directory="{quote(os.fsencode(os.path.abspath(folder)))}"}}'
 
 
 def format_metrics(
-    histories: Sequence[History], *, now: float, seconds: float, is_successful: bool, period_seconds: float
+    histories: Sequence[History],
+    *,
+    now: float,
+    seconds: float,
+    is_successful: bool,
+    period_seconds: float,
+    labels: str = "",
 ) -> str:
     """Return the file's text after an attempt to make an archive, which has taken `seconds`."""
     archives = [archive for history in histories for archive in history.archives]
@@ -44,7 +65,7 @@ def format_metrics(
             ("history", "Number of the newest timeline; a restored cluster starts a new one.", histories[-1].number),
         ]
     return "".join(
-        f"# HELP etcd_backup_{name} {text}\n# TYPE etcd_backup_{name} gauge\netcd_backup_{name} {value}\n"
+        f"# HELP etcd_backup_{name} {text}\n# TYPE etcd_backup_{name} gauge\netcd_backup_{name}{labels} {value}\n"
         for name, text, value in rows
     )
 
@@ -83,6 +104,7 @@ def _find_own_output(path: Path) -> int | None:
 def read_count(path: Path, name: str) -> int | None:
     """Return a whole number from the file that an earlier run has left, if there is one."""
     with suppress(OSError):
-        if path.is_file() and (found := re.search(rf"(?m)^etcd_backup_{name} (\d+)$", path.read_text("latin-1"))):
+        line = rf"(?m)^etcd_backup_{name}(?:\{{.*\}})? (\d+)$"
+        if path.is_file() and (found := re.search(line, path.read_text("latin-1"))):
             return int(found[1])
     return None

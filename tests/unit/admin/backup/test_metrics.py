@@ -7,15 +7,16 @@ import re
 from pathlib import Path
 
 import pytest
+from prometheus_client.parser import text_string_to_metric_families
 
 from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
 from etcdkit.admin.backup.folder import replace_text
-from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics, write_metrics
+from etcdkit.admin.backup.metrics import METRICS_MODE, format_labels, format_metrics, read_count, write_metrics
 
 
 def values_of(text: str) -> dict[str, float]:
-    return {name: float(value) for name, value in re.findall(r"(?m)^etcd_backup_(\w+) (\S+)$", text)}
+    return {name: float(value) for name, value in re.findall(r"(?m)^etcd_backup_(\w+)\S* (\S+)$", text)}
 
 
 def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> None:
@@ -37,6 +38,26 @@ def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> N
         "newest_revision": 7,
     }
     assert len(re.findall(r"(?m)^# TYPE \w+ gauge$", text)) == 10
+
+
+def format_file(folder, metrics_file):
+    labels = format_labels(folder, metrics_file)
+    return format_metrics([], now=9.0, seconds=1.5, is_successful=True, period_seconds=60, labels=labels)
+
+
+@pytest.mark.parametrize("name", ["events", 'a "b" \\ {c} 0\n', "\xe4\udcff"])
+def test_two_files_of_one_collector_have_no_series_in_common(tmp_path, name):
+    texts = [format_file(Path("/backups", folder), "/collector/x.prom") for folder in ("main", name)]
+
+    families = [family for text in texts for family in text_string_to_metric_families(text)]
+    assert len({(it.name, it.samples[0].labels["directory"]) for it in families}) == len(families) == 12
+    write_metrics(tmp_path / "x.prom", texts[1])
+    assert read_count(tmp_path / "x.prom", "last_attempt_successful") == 1
+
+
+@pytest.mark.parametrize("metrics_file", ["", "/tmp/metrics/backup.txt"])
+def test_the_probes_of_released_charts_find_their_line(metrics_file):
+    assert re.search("(?m)^etcd_backup_last_attempt_successful 1", format_file(Path("/data/etcd"), metrics_file))
 
 
 def test_the_file_is_replaced_as_a_whole(tmp_path: Path) -> None:
