@@ -188,6 +188,27 @@ def is_address(host: str) -> bool:
     return True
 
 
+def is_unspecified(text: str) -> bool:
+    """Return whether a URL has the host 0.0.0.0 or [::], which leads each client to its own machine."""
+    address = _find_address(text)
+    return address is not None and address.is_unspecified
+
+
+def is_local(text: str) -> bool:
+    """Return whether a URL names loopback or a unix socket."""
+    address = _find_address(text)
+    return text.partition(":")[0] in SOCKET_SCHEMES or (address is not None and address.is_loopback)
+
+
+def _find_address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+    """Return the IP address of a URL or of `host:port`; None if that needs DNS, or the text is not valid."""
+    try:
+        host = split_host_port(text.rpartition("://")[2])[0]
+        return ipaddress.ip_address("127.0.0.1" if host == "localhost" else host)
+    except ValueError:
+        return None
+
+
 def check_bind_urls(urls: Iterable[str]) -> None:
     """Raise UrlError if a URL cannot be listened on: its host must be an IP address or localhost."""
     for text in urls:

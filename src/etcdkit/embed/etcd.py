@@ -33,6 +33,7 @@ from etcdkit.base.processor import find_processor_fault
 from etcdkit.base.reprs import describe
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.advertised import with_real_ports
+from etcdkit.embed.advertised_urls import warn_of_unspecified_urls
 from etcdkit.embed.auto_join.tickets import TicketFile, Tickets, give_up_ticket
 from etcdkit.embed.certificate_log import log_expiries
 from etcdkit.embed.collector_pauses import watch_collections
@@ -108,6 +109,7 @@ class Etcd:
         if fault := find_processor_fault("etcd"):
             raise StartError(fault)
         log_listeners(self._log, self.config)
+        warn_of_unspecified_urls(self._log, self.config)
         tls = MemberTls(self.config, self._log, self._loop)
         self._listeners.bind()
         self.config = with_real_ports(

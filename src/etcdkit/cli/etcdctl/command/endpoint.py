@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from etcdkit.base.errors import EtcdError, PermissionDenied
+from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus
 from etcdkit.cli.etcdctl.command.member import chosen_endpoints
@@ -18,7 +19,7 @@ _ALARM_NAMES: Final = {1: "NOSPACE", 2: "CORRUPT"}
 
 
 def run_health(session: Session) -> None:
-    endpoints = chosen_endpoints(session)
+    endpoints = _choose_endpoints(session)
     printer = session.printer()
     found = _check_all(session, endpoints)
     printer.endpoint_health(found)
@@ -28,7 +29,7 @@ def run_health(session: Session) -> None:
 
 
 def run_status(session: Session) -> None:
-    endpoints = chosen_endpoints(session)
+    endpoints = _choose_endpoints(session)
     printer = session.printer()
     found = []
     failed = False
@@ -47,7 +48,7 @@ def run_status(session: Session) -> None:
 
 
 def run_hash_kv(session: Session) -> None:
-    endpoints = chosen_endpoints(session)
+    endpoints = _choose_endpoints(session)
     printer = session.printer()
     found = []
     last_error: EtcdError | None = None
@@ -63,6 +64,27 @@ def run_hash_kv(session: Session) -> None:
     printer.flush()
     if last_error is not None:
         raise Exit(ERROR, str(last_error))
+
+
+def _choose_endpoints(session: Session) -> list[str]:
+    """With --cluster, warn about each advertised URL at which one member may answer for another."""
+    endpoints = chosen_endpoints(session)
+    if not session.flags.boolean("cluster"):
+        return endpoints
+    from etcdkit.base.urls import is_unspecified  # Most calls do not need this module.
+
+    for url in dict.fromkeys(endpoints):
+        if is_unspecified(url):
+            cause = "leads each client to its own machine"
+        elif endpoints.count(url) > 1:
+            cause = "belongs to several members"
+        else:
+            continue
+        session.print_error(
+            f"Warning: the advertised URL {safe_text(url)} {cause}, so one member may answer for another that is down. "
+            "Use `etcdctl doctor`, or each member's own address in --endpoints without --cluster.\n"
+        )
+    return endpoints
 
 
 def _check_all(session: Session, endpoints: Sequence[str]) -> list[EndpointHealth]:
