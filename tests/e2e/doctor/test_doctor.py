@@ -180,7 +180,7 @@ def test_leader_changes_lag_and_a_lost_quorum():
             # Until the leader has stepped down, it is one that does not commit.
             until=lambda found: found["voters"] > 0 == found["working_voters"] and "that commits" not in str(found),
         )
-        assert found["quorum"]["text"] == "Only 0 of 3 voters answer and have a leader, and the cluster needs 2."
+        assert found["quorum"]["text"] == "2 of 3 voters answer, but only 0 have a leader, and the cluster needs 2."
 
         for member in cluster.members:
             member.kill()

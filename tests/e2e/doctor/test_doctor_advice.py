@@ -1,6 +1,7 @@
 """The advice of `etcdctl doctor` that changes users, or the flags of members: the finding goes, and no key is lost.
 
-Advice about faults is followed in test_doctor_faults.py, and the other `etcdctl` commands in test_doctor.py.
+Critical advice is followed in test_doctor_critical.py, that about faults in test_doctor_faults.py, and the other
+`etcdctl` commands in test_doctor.py.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ def check_is_mended(client, check):
 
 def flags_in(command, **values):
     """Return the flags that are advised for etcd, with values for the words in capitals."""
-    words = re.search(r"\betcd((?: --\S+)+)", command)[1].split()
+    words = re.search(r"\betcd((?: --[^\s`]+)+)", command)[1].split()
     return [re.sub(r"(?<==)[A-Z_]+$", lambda word: str(values[word[0]]), word) for word in words]
 
 
@@ -141,7 +142,7 @@ def test_a_lost_majority_then_too_few_members_then_their_versions_and_timing():
             member.clear()
 
         with Client(survivor.endpoint, timeout=2) as hasty:
-            flags = flags_in(find(hasty, "quorum", "a leader, and the cluster needs"))
+            flags = flags_in(find(hasty, "quorum", "Only 1 of 3 voters answer"))
         survivor.kill()
         usual = survivor._program
         add_flags(survivor, flags)

@@ -7,6 +7,7 @@ import pytest
 from etcdkit.admin.doctor.checks import CHECKS, check_is_complete
 from etcdkit.admin.doctor.facts import ClusterFacts, MemberFacts
 from etcdkit.admin.doctor.roles import RoleView
+from etcdkit.admin.doctor.split_brain import LogReading, describe_split
 from etcdkit.pb import rpc_pb2 as rpc
 
 NOW = 10**9
@@ -120,6 +121,51 @@ def test_an_endpoint_with_a_member_list_of_its_own():
     facts.member_lists = {"a:1": [1], "b:1": [1, 2, 3]}
     [finding] = CHECKS["agreement"](facts)
     assert finding.is_critical
+
+
+def reading(endpoint, index, *, member_id=1, has_committed=True, cluster_id=7):
+    ids = {"cluster_id": cluster_id, "member_id": member_id}
+    return LogReading(endpoint=endpoint, commit_index=index, has_committed=has_committed, **ids)
+
+
+@pytest.mark.parametrize("member_id", [1, 2])
+@pytest.mark.parametrize("other", range(7, 14))
+def test_separate_logs_are_found_whichever_is_longer(other, member_id):
+    assert describe_split([reading("a", 10), reading("b", other, member_id=member_id), reading("a", 11)])
+
+
+@pytest.mark.parametrize(
+    ("second", "is_found"),
+    [
+        (reading("b", 11), False),
+        (reading("b", 11, member_id=2), False),
+        (reading("b", 10, has_committed=False), False),
+        (reading("b", 3, member_id=2, has_committed=False), False),  # a learner, or a member that is cut off
+        (reading("b", 3, has_committed=False), True),  # a copy of the member
+        (reading("b", 11, cluster_id=8), True),
+    ],
+)
+def test_what_one_log_can_show(second, is_found):
+    assert bool(describe_split([reading("a", 10), second, reading("a", 12)])) == is_found
+
+
+@pytest.mark.parametrize(
+    ("endpoint", "advertised", "is_local"),
+    [
+        ("127.0.0.1:2379", "http://localhost:2379", True),
+        ("unix:///run/etcd", "https://[::1]:2379", True),
+        ("127.0.0.1:2379", "http://0.0.0.0:2379", False),
+        ("127.0.0.1:2379", "http://localhost.example:2379", False),
+        ("10.0.0.1:2379", "http://localhost:2379", False),
+    ],
+)
+def test_a_lone_member_is_local_only_if_all_its_addresses_are(endpoint, advertised, is_local):
+    facts = cluster(member(1))
+    facts.endpoints = [endpoint]
+    facts.members[0].member.clientURLs.append(advertised)
+    assert facts.is_lone_local_member == is_local
+    facts.members.append(member(2))
+    assert not facts.is_lone_local_member
 
 
 def test_a_cluster_that_commits_nothing_has_no_working_voter():

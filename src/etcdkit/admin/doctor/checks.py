@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from itertools import permutations
 from typing import Final
 
+from etcdkit.admin.doctor import advice
 from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, MemberFacts
 from etcdkit.admin.doctor.roles import find_differences
 from etcdkit.base.certificate_expiry import WARNING_SECONDS, format_expiry
@@ -16,6 +16,7 @@ from etcdkit.base.disk_space import reserve_for
 from etcdkit.base.errors import PermissionDenied, UserEmpty
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
+from etcdkit.base.quorum_advice import RECOVER_QUORUM
 from etcdkit.pb import rpc_pb2 as rpc
 
 # A member under load is some hundred entries behind; at 5,000 it refuses requests or needs a snapshot.
@@ -39,6 +40,8 @@ NOT_CHECKED: Final = "not-checked"
 
 _START: Final = "process_start_time_seconds"
 _WAITING: Final = "etcdkit_memory_budget_waiting_calls"
+_START_MISSING: Final = "systemctl start etcd  # on the missing members"
+_REGAIN_QUORUM: Final = f"{_START_MISSING}; if they run, look at their disks and the network. {RECOVER_QUORUM}"
 _LOOK_AT_DISKS: Final = "iostat -x 1 5  # on {}: a disk hangs or is too slow, or the members cannot reach each other"
 
 
@@ -51,22 +54,23 @@ class Finding:
 
 
 def check_quorum(facts: ClusterFacts) -> Iterator[Finding]:
-    working = f"{facts.working_voters} of {len(facts.voters)} voters answer and have a leader"
-    command = "systemctl start etcd  # on the missing members"
+    leader, command = "a leader", _START_MISSING
     if stuck := [each.name for each in facts.voters if each.commit_error]:
-        working, command = f"{working} that commits", _LOOK_AT_DISKS.format(", ".join(stuck))
+        leader, command = "a leader that commits", _LOOK_AT_DISKS.format(", ".join(stuck))
+    answering = f"{facts.answering_voters} of {len(facts.voters)} voters answer"
+    working = f"{facts.working_voters} of {len(facts.voters)} voters answer and have {leader}"
     if not facts.members:
         yield _describe_silence(facts)
     elif facts.has_hidden_voters:
-        yield Finding(f"The cluster has a quorum, but only {working}.", command if stuck else _reach_all(facts))
+        yield Finding(f"The cluster has a quorum, but only {working}.", command if stuck else advice.reach_all(facts))
+    elif facts.answering_voters < facts.quorum:
+        text = f"Only {answering}, and the cluster needs {facts.quorum}."
+        yield Finding(text, _REGAIN_QUORUM, True)
     elif facts.may_fail < 0:
-        command += (
-            ""
-            if stuck
-            else "; if their disks are lost, once and on one member, after copying its data: etcd --force-new-cluster"
-        )
-        yield Finding(f"Only {working}, and the cluster needs {facts.quorum}.", command, True)
-    elif facts.may_fail == 0:
+        text = f"{answering}, but only {facts.working_voters} have {leader}, and the cluster needs {facts.quorum}."
+        network = f"{advice.reach_peers(facts)}  # on each member: start those that are down, and mend the network"
+        yield Finding(text, command if stuck else network, True)
+    elif facts.may_fail == 0 and not facts.split:  # New members would only enlarge one of the sides.
         if facts.working_voters == len(facts.voters):
             command = "etcd --auto-join --initial-cluster=ALL_MEMBERS  # on new machines, until there are 3 voters"
             command = next((finding.command for finding in check_learners(facts)), command)
@@ -80,12 +84,10 @@ def _describe_silence(facts: ClusterFacts) -> Finding:
         return Finding(text, _LOOK_AT_DISKS.format("all members"), True)
     if facts.leader_by_endpoint:
         text = f"{', '.join(facts.leader_by_endpoint)} runs, but has no leader: it cannot reach a quorum."
-        return Finding(text, "systemctl start etcd  # on the other members; if they run, look at the network", True)
-    return Finding(f"No endpoint lists the members ({facts.list_error}).", "systemctl start etcd", True)
-
-
-def _reach_all(facts: ClusterFacts) -> str:
-    return f"{facts.etcdctl('ALL_MEMBERS')} doctor  # from a machine that reaches them"
+        command = "systemctl start etcd  # on the other members; if they run, look at the network"
+        return Finding(text, f"{command}. {RECOVER_QUORUM}", True)
+    # A member that has started without a quorum does not answer, either.
+    return Finding(f"No endpoint lists the members ({facts.list_error}).", _REGAIN_QUORUM, True)
 
 
 def check_commits(facts: ClusterFacts) -> Iterator[Finding]:
@@ -100,10 +102,14 @@ def check_commits(facts: ClusterFacts) -> Iterator[Finding]:
 
 
 def check_agreement(facts: ClusterFacts) -> Iterator[Finding]:
+    if facts.split:  # It explains all other differences.
+        yield Finding(f"Split brain: {facts.split}.", advice.unite_clusters(facts), True)
+        return
     for each in facts.members:
         if each.other_cluster:
             text = f"At {each.endpoint} of member {each.name}, {each.error}; this is {format_id(facts.cluster_id)}."
-            yield Finding(text, _compare_data(facts, each, [other for other in facts.voters if other.status]), True)
+            others = [other for other in facts.voters if other.status]
+            yield Finding(text, advice.compare_data(facts, each, others), True)
     # An election between the answers of two members is over at the second reading.
     first = {each.name: (each.status.leader, each.status.raftTerm) for each in facts.members if each.status}
     views = {each.name: (it.leader, it.raftTerm) for each in facts.members if (it := each.later_status) and it.leader}
@@ -111,13 +117,22 @@ def check_agreement(facts: ClusterFacts) -> Iterator[Finding]:
     steady = [each.later_status for each in facts.members if each.later_status and each.name in views]
     if any(_contradicts(one, other) for one in steady for other in steady):
         shown = ", ".join(f"{name}: {format_id(leader)} in term {term}" for name, (leader, term) in views.items())
-        command = f"{facts.etcdctl()} endpoint status --cluster -w table  # if it stays so, stop the clients"
+        command = f"{advice.reach_peers(facts)}  # on each member: mend the network; if it is fine, restart the member"
         yield Finding(f"The members have different leaders ({shown}).", command, True)
-    if len({tuple(ids) for ids in facts.member_lists.values()}) > 1:
-        shown = "; ".join(f"{url}: {' '.join(map(format_id, ids))}" for url, ids in facts.member_lists.items())
-        command = f"{facts.etcdctl(*facts.endpoints)} endpoint status -w table  # if it stays so, stop the clients"
-        yield Finding(f"The endpoints list different members ({shown}).", command, True)
+    yield from _compare_member_lists(facts)
     yield from _compare_roles(facts)
+
+
+def _compare_member_lists(facts: ClusterFacts) -> Iterator[Finding]:
+    if len({tuple(ids) for ids in facts.member_lists.values()}) < 2:
+        return
+    shown = "; ".join(f"{url}: {' '.join(map(format_id, ids))}" for url, ids in facts.member_lists.items())
+    command = f"{advice.reach_peers(facts)}  # on each member: one is cut off, and has missed a change of the members"
+    # One that still commits may be new, and missing only from an old list.
+    known = {each.member.ID for each in facts.members} | {it.member_id for it in facts.log_readings if it.has_committed}
+    if former := [url for url, member_id in facts.member_by_endpoint.items() if member_id not in known]:
+        command = f"systemctl stop etcd  # at {', '.join(former)}: no longer a member. Keep its data; drop the endpoint"
+    yield Finding(f"The endpoints list different members ({shown}).", command, True)
 
 
 def _contradicts(one: rpc.StatusResponse, other: rpc.StatusResponse) -> bool:
@@ -135,36 +150,37 @@ def _compare_roles(facts: ClusterFacts) -> Iterator[Finding]:
             text = f"Member {each.name} is a voter for {as_voter}, but a learner for {as_learner}: writes can be lost."
             # All members apply a removal alike, whichever side is right.
             command = f"{facts.etcdctl()} member remove {format_id(each.member.ID)}"
-            yield Finding(text, f"{command}  # back up each member first; then add it again, without its data", True)
-
-
-def _compare_data(facts: ClusterFacts, odd: MemberFacts, others: list[MemberFacts]) -> str:
-    """A majority proves nothing: two members that have lost their disks are one, too. So the operator must choose."""
-    files = {f"{format_id(each.member.ID)}.db": each.endpoint for each in (*others[:1], odd)}
-    saves = " && ".join(f"{facts.etcdctl(endpoint)} snapshot save {name}" for name, endpoint in files.items())
-    return f"{saves} && etcdutl snapshot diff {' '.join(files)}  # what {odd.name} has differently; keep the right side"
+            command += "  # back up each member first; then add it again, without its data"
+            yield Finding(text, advice.after_quorum(facts, command), True)
 
 
 def check_members(facts: ClusterFacts) -> Iterator[Finding]:
     for each in facts.members:
         if not each.endpoint:
             command = f"{facts.etcdctl()} member remove {format_id(each.member.ID)}  # unless you start it"
+            command = advice.after_quorum(facts, command)
+            if facts.has_lost_quorum and not each.member.isLearner:
+                command = advice.start_added(facts, each)
             yield Finding(f"Member {each.name} was added, but has never started.", command)
         elif not each.answers:
             text = f"Member {each.name} does not answer at {each.endpoint} ({each.error})."
-            command = _reach_all(facts) if facts.has_hidden_voters else f"systemctl restart etcd  # on {each.name}"
+            # If a given endpoint is silent, that may be the member's own.
+            is_unasked = each.is_misaddressed and set(facts.endpoints) <= set(facts.member_by_endpoint)
+            is_hidden = facts.has_hidden_voters or is_unasked
+            command = advice.reach_all(facts) if is_hidden else f"systemctl restart etcd  # on {each.name}"
             if not (each.other_cluster and facts.wants("agreement")):
                 yield Finding(text, command)
         elif not each.has_leader and facts.may_fail >= 0:
-            peers = " ".join(shlex.quote(f"{url}/version") for other in facts.members for url in other.member.peerURLs)
-            yield Finding(f"Member {each.name} has no leader, but the others have.", f"curl {peers}  # on {each.name}")
+            command = f"{advice.reach_peers(facts)}  # on {each.name}"
+            yield Finding(f"Member {each.name} has no leader, but the others have.", command)
 
 
 def check_learners(facts: ClusterFacts) -> Iterator[Finding]:
     for each in facts.members:
         if each.member.isLearner and each.has_leader and _lag(facts, each) <= LAG_ENTRIES_MAX:
             command = f"{facts.etcdctl()} member promote {format_id(each.member.ID)}"
-            yield Finding(f"Learner {each.name} has caught up, and waits for its promotion.", command)
+            text = f"Learner {each.name} has caught up, and waits for its promotion."
+            yield Finding(text, advice.after_quorum(facts, command))
 
 
 def check_lag(facts: ClusterFacts) -> Iterator[Finding]:
@@ -184,6 +200,8 @@ def _lag(facts: ClusterFacts, each: MemberFacts) -> int:
 
 def check_hashes(facts: ClusterFacts) -> Iterator[Finding]:
     """Hashes are comparable between the same two revisions; revisions, between members that rest at the same entry."""
+    if facts.split:  # No side can replace the members of another one.
+        return
     yield from _compare_users(facts)
     groups: dict[str, list[tuple[MemberFacts, int]]] = {}
     for each in facts.members:
@@ -199,7 +217,7 @@ def check_hashes(facts: ClusterFacts) -> Iterator[Finding]:
             continue
         odd = next(each for each, value in group if value != usual)
         values = ", ".join(f"{each.name}: {value}" for each, value in group)
-        command = _compare_data(facts, odd, [each for each, value in group if value == usual])
+        command = advice.compare_data(facts, odd, [each for each, value in group if value == usual])
         yield Finding(f"The members have different {what} ({values}).", command, True)
         return
 
@@ -213,7 +231,7 @@ def _compare_users(facts: ClusterFacts) -> Iterator[Finding]:
             shown = ", ".join(f"{it.name}: {it.auth_states[1][0]}{' off' * (not it.auth_states[1][1])}" for it in read)
             lists = "; ".join(f"{facts.etcdctl(each.endpoint)} user list" for each in (one, other))
             text = f"The members have different users, roles or passwords (auth revisions: {shown})."
-            yield Finding(text, f"{lists}  # and `role list`; keep the right side, and replace the other members", True)
+            yield Finding(text, f"{lists}  # and `role list`. Choose a side; {advice.REPLACE_MEMBERS}", True)
             return
 
 
@@ -236,7 +254,7 @@ def check_alarms(facts: ClusterFacts) -> Iterator[Finding]:
         yield Finding("The alarm NOSPACE is raised, so the cluster refuses writes.", command, True)
     if rpc.CORRUPT in raised:
         # Disarming comes last: before the repair, it would let clients read the wrong data.
-        command = f"{etcdctl} endpoint hashkv --cluster  # replace the wrong member, then: {etcdctl} alarm disarm"
+        command = f"{etcdctl} endpoint hashkv --cluster  # {advice.REPLACE_MEMBERS}; then: {etcdctl} alarm disarm"
         yield Finding("The alarm CORRUPT is raised, so the cluster refuses reads and writes.", command, True)
 
 
@@ -268,7 +286,8 @@ def check_space(facts: ClusterFacts) -> Iterator[Finding]:
         size, free = each.status.dbSize, each.status.dbSize - each.status.dbSizeInUse
         if 2 * free > size and (free > GAIN_BYTES_MIN or free > _quota(each) / 10 > 0):
             text = f"The store of {each.name} has {human_bytes(size)}, of which {human_bytes(free)} are unused."
-            yield Finding(text, f"{facts.etcdctl()} defrag --cluster --rolling --min-free=50%")
+            command = f"{facts.etcdctl()} defrag --cluster --rolling --min-free=50%"
+            yield Finding(text, advice.after_quorum(facts, command))
 
 
 def check_disk(facts: ClusterFacts) -> Iterator[Finding]:
@@ -383,7 +402,8 @@ def check_authentication(facts: ClusterFacts) -> Iterator[Finding]:
         text = f"Clients need neither a password nor a certificate at {', '.join(urls)}."
         etcdctl = facts.etcdctl()
         command = f"{etcdctl} user add root && {etcdctl} user grant-role root root"
-        yield Finding(text, f"{command}  # give each client a user, or it is locked out; then: {etcdctl} auth enable")
+        command += f"  # give each client a user, or it is locked out; then: {etcdctl} auth enable"
+        yield Finding(text, advice.after_quorum(facts, command))
     elif urls := [url for each in facts.members for url in each.open_peer_urls]:
         command = "etcd --peer-client-cert-auth --peer-trusted-ca-file=CA --peer-cert-file=CERT --peer-key-file=KEY"
         command += "  # on all members, each after a `member update` to https as its peer URL"

@@ -5,6 +5,7 @@ Rules
   * An answer counts only if it has the ids of the examined cluster and of the member that was asked.
   * A skipped check sends no request of its own.
   * An advised command names the examined cluster, has no password, and erases no member that has data.
+  * An advised command that needs a quorum is a comment while there is none.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ import os
 import time
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.admin.access import ClientAccess, ClusterAccess
 from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding, check_is_complete
@@ -25,6 +26,13 @@ from etcdkit.base.key_text import safe_text
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
 
+# With default settings, an election begins within this time after the loss of the leader.
+ELECTION_SECONDS: Final = 2.0
+# Their critical findings can also come from an election, or a change of the members, during the survey.
+_RAFT_CHECKS: Final = ("quorum", "commits", "agreement")
+# They warn about every member that runs with default settings.
+_PRODUCTION_CHECKS: Final = ("quorum", "authentication")
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Diagnosis:
@@ -32,6 +40,8 @@ class Diagnosis:
     working_voters: int
     may_fail: int  # how many more voters may fail; negative without a quorum
     findings: list[Finding]  # the critical ones first
+    is_split: bool = False  # the endpoints are separate clusters, and the numbers are those of one of them
+    production_only: tuple[str, ...] = ()  # for a lone member on loopback: checks whose warnings are harmless
 
 
 def diagnose(client: Client, *, skip: Collection[str] = ()) -> Diagnosis:
@@ -48,13 +58,30 @@ def examine(access: ClusterAccess, flags: Mapping[str, str], skip: Collection[st
     if unknown := [name for name in skip if name not in CHECKS]:
         raise ValueError(f"there is no check {unknown[0]!r}; the checks are {', '.join(CHECKS)}")
     checks = [name for name in CHECKS if name not in skip]
+    facts, found = _run_checks(access, flags, checks)
+    may_recover = facts.answering_voters >= facts.quorum and not facts.split
+    if may_recover and any(each.is_critical and each.check in _RAFT_CHECKS for each in found):
+        time.sleep(ELECTION_SECONDS)
+        facts, found = _run_checks(access, flags, checks)
+    # URLs, paths and errors come from the cluster, and must steer neither a terminal nor a shell.
+    findings = [replace(each, text=safe_text(each.text), command=safe_text(each.command)) for each in found]
+    findings.sort(key=lambda finding: not finding.is_critical)
+    warned = {each.check for each in findings if not each.is_critical and facts.is_lone_local_member}
+    return Diagnosis(
+        voters=len(facts.voters),
+        working_voters=facts.working_voters,
+        may_fail=facts.may_fail,
+        findings=findings,
+        is_split=bool(facts.split),
+        production_only=tuple(name for name in _PRODUCTION_CHECKS if name in warned),
+    )
+
+
+def _run_checks(
+    access: ClusterAccess, flags: Mapping[str, str], checks: list[str]
+) -> tuple[ClusterFacts, list[Finding]]:
     facts = ClusterFacts(now=time.time(), endpoints=access.endpoints, flags=flags, variables=os.environ, checks=checks)
     asyncio.run(Survey(access, facts).run())
     found = [replace(finding, check=name) for name in checks for finding in CHECKS[name](facts)]
     found += [replace(finding, check=NOT_CHECKED) for finding in check_is_complete(facts, found)]
-    # URLs, paths and errors come from the cluster, and must steer neither a terminal nor a shell.
-    findings = [replace(each, text=safe_text(each.text), command=safe_text(each.command)) for each in found]
-    findings.sort(key=lambda finding: not finding.is_critical)
-    return Diagnosis(
-        voters=len(facts.voters), working_voters=facts.working_voters, may_fail=facts.may_fail, findings=findings
-    )
+    return facts, found

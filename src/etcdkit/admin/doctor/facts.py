@@ -10,7 +10,9 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from etcdkit.admin.doctor.roles import RoleView
+from etcdkit.admin.doctor.split_brain import LogReading, describe_split
 from etcdkit.base.ids import format_id
+from etcdkit.base.urls import is_local
 from etcdkit.pb import rpc_pb2 as rpc
 
 _PLAIN_NAME: Final = re.compile(r"[\w.:/@-]+", re.ASCII)
@@ -36,6 +38,7 @@ class MemberFacts:
     endpoint: str = ""
     error: str = ""  # why there is no status
     other_cluster: int = 0  # the id of the cluster that answers in its place
+    is_misaddressed: bool = False  # its endpoint leads elsewhere, so its silence there means nothing
     commit_error: str = ""  # why a request through its log has failed
     status: rpc.StatusResponse | None = None
     later_status: rpc.StatusResponse | None = None  # read after the first ones of all members have arrived
@@ -99,6 +102,8 @@ class ClusterFacts:
     cluster_id: int = 0
     members: list[MemberFacts] = field(default_factory=list)
     member_lists: dict[str, list[int]] = field(default_factory=dict)  # the ids that each given endpoint lists
+    member_by_endpoint: dict[str, int] = field(default_factory=dict)  # the id that answers at each of those
+    log_readings: list[LogReading] = field(default_factory=list)
     role_views: list[RoleView] = field(default_factory=list)  # several of a member, if the first ones differ
     list_error: str = ""  # why there are no members
     leader_by_endpoint: dict[str, bool] = field(default_factory=dict)  # then: whether their metrics show a leader
@@ -134,6 +139,10 @@ class ClusterFacts:
         return [each for each in self.members if not each.member.isLearner]
 
     @property
+    def answering_voters(self) -> int:
+        return sum(each.answers for each in self.voters)
+
+    @property
     def working_voters(self) -> int:
         return sum(each.works for each in self.voters)
 
@@ -150,3 +159,17 @@ class ClusterFacts:
     def has_hidden_voters(self) -> bool:
         """Whether voters work that do not answer here: behind a firewall, or at a URL of another network."""
         return self.may_fail < 0 and self.alarms is not None
+
+    @property
+    def has_lost_quorum(self) -> bool:
+        return self.may_fail < 0 and self.alarms is None
+
+    @property
+    def split(self) -> str:
+        """Why the endpoints are separate clusters; empty if nothing shows that."""
+        return describe_split(self.log_readings)
+
+    @property
+    def is_lone_local_member(self) -> bool:
+        urls = [*self.endpoints, *(url for each in self.members for url in each.member.clientURLs)]
+        return len(self.members) == 1 and all(map(is_local, urls)) and not self.split

@@ -1,6 +1,6 @@
 """Reads what the checks need from all members at once, by requests that each etcd from 3.5 on serves. Writes no key.
 
-    member list > status, metrics, ports > hashes > status > roles > requests through the log > users > metrics
+    member list > status, metrics, ports > hashes > status > roles > commits > log indexes > users > metrics
 
 What cannot be read is noted with the checks that need it.
 """
@@ -17,11 +17,13 @@ from etcdkit.admin.access import ClusterAccess
 from etcdkit.admin.doctor import probes
 from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, Hash, MemberFacts
 from etcdkit.admin.doctor.roles import RoleView, find_differences
+from etcdkit.admin.doctor.split_brain import read_logs
 from etcdkit.admin.errors import ClusterRefused
 from etcdkit.admin.member_metrics import NoMetrics
 from etcdkit.base.certificate_expiry import find_first_expiry
 from etcdkit.base.errors import AuthFailed, EtcdError, PermissionDenied, UserEmpty
 from etcdkit.base.ids import format_id
+from etcdkit.base.urls import is_unspecified
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
@@ -48,7 +50,6 @@ class Survey:
         self._facts = facts
         self._context = access.ssl_context()  # for HTTP/1.1
         self._clients: dict[str, AsyncRpcClient] = {}
-        self._given: dict[str, int] = {}  # the member that has answered at each given endpoint
         self._balancers: set[str] = set()  # URLs at which several members have answered
 
     async def run(self) -> None:
@@ -71,6 +72,8 @@ class Survey:
                 await self._read_roles([each for each in answering if each.later_status is not None])
             if facts.wants("commits", "quorum", "alarms", "syncs"):
                 await asyncio.gather(*map(self._commit, facts.voters))
+            if facts.wants("agreement"):
+                await self._read_logs()
             if facts.wants("hashes"):
                 await self._read_auth_states()
             if facts.wants("quota", "syncs", "leader-changes"):
@@ -102,8 +105,8 @@ class Survey:
             ids = ", ".join(f"{each}: {format_id(found.header.cluster_id)}" for each, found in lists.items())
             raise ClusterRefused(f"the endpoints belong to different clusters ({ids})")
         # A given endpoint is known to work from here; an advertised one may lie behind a firewall.
-        self._given = {each: found.header.member_id for each, found in lists.items()}
-        known = {member_id: each for each, member_id in self._given.items()}
+        facts.member_by_endpoint = {each: found.header.member_id for each, found in lists.items()}
+        known = {member_id: each for each, member_id in facts.member_by_endpoint.items()}
         newest = max(lists.values(), key=lambda found: found.header.raft_term)
         members = sorted(newest.members, key=lambda member: (member.name, member.ID))
         facts.cluster_id = newest.header.cluster_id
@@ -143,7 +146,7 @@ class Survey:
     async def _read_member(self, each: MemberFacts) -> None:
         facts = self._facts
         # A given endpoint may be a proxy, which passes each request to another member.
-        given = [url for url, member_id in self._given.items() if member_id == each.member.ID]
+        given = [url for url, member_id in facts.member_by_endpoint.items() if member_id == each.member.ID]
         if not given or await self._read_status(each, given) or each.endpoint in self._balancers:
             await self._read_status(each, list(each.member.clientURLs))
         reads = []
@@ -164,15 +167,20 @@ class Survey:
         """Return whether another member has answered in its place."""
         results = await asyncio.gather(*(_attempt(self._probe_status(url)) for url in candidates))
         _raise_if_refused([found for found in results if isinstance(found, EtcdError)])
-        for url, found in zip(candidates, results, strict=True):
+        answers = list(zip(candidates, results, strict=True))
+        # One of several URLs may well lead elsewhere from here, such as localhost.
+        own = [(url, found) for url, found in answers if not self._describe_failure(each, found)]
+        for url, found in own[:1] or answers:
             if each.other_cluster:
                 break
             each.endpoint, each.error = url, self._describe_failure(each, found)
+            each.is_misaddressed = is_unspecified(url) or isinstance(found, WrongMember)
             if not isinstance(found, EtcdError):
                 if not each.error:
                     each.status = found
                     return False
-                if found.header.cluster_id != self._facts.cluster_id:
+                each.is_misaddressed = True
+                if found.header.cluster_id != self._facts.cluster_id and not is_unspecified(url):
                     each.other_cluster = found.header.cluster_id
         return not all(isinstance(found, EtcdError) for found in results)
 
@@ -343,6 +351,17 @@ class Survey:
                 if each.commit_error or isinstance(found, EtcdError):
                     return
                 self._facts.alarms = list(found.alarms)
+
+    async def _read_logs(self) -> None:
+        facts = self._facts
+        # A member that commits nothing has its own finding, and would only cost another timeout.
+        stuck = {each.member.ID for each in facts.members if each.commit_error}
+        reached = facts.member_by_endpoint | {each.endpoint: each.member.ID for each in facts.members if each.status}
+        clients = {url: self._client(url) for url, member_id in reached.items() if member_id not in stuck}
+        if len(clients) > 1:
+            facts.log_readings = [reading async for reading in read_logs(clients, self._access.command_seconds)]
+            for url in clients.keys() - {reading.endpoint for reading in facts.log_readings}:
+                facts.note_unchecked(f"the log at {url}: it has stopped answering", "agreement")
 
     def _uses_tls(self, url: str) -> bool:
         return Endpoint(url).uses_tls(self._context is not None)

@@ -55,8 +55,13 @@ def _command(finding: Finding) -> str:
 
 def _format_text(found: Diagnosis) -> str:
     lines = []
-    if found.may_fail >= 0:
+    if found.is_split:
+        lines.append("The endpoints are not one cluster.")
+    elif found.may_fail >= 0:
         lines.append(f"{found.working_voters} of {found.voters} voters work; {found.may_fail} more may fail.")
+    if found.production_only:
+        names = ", ".join(found.production_only)
+        lines.append(f"This is a single member on loopback. These warnings matter only in production: {names}.")
     for finding in found.findings:
         lines += [f"{_severity(finding)} ({finding.check}): {finding.text}", f"    {_command(finding)}"]
     return "\n".join(lines if found.findings else [*lines, "No problem found."])
@@ -72,5 +77,6 @@ def _format_json(found: Diagnosis) -> str:
             for each in found.findings
         ],
         "not_checked": [each.text for each in found.findings if each.check == NOT_CHECKED],
+        "production_only": found.production_only,
     }
     return json.dumps(report)
