@@ -45,7 +45,7 @@ def overview_of(member):
         return json.load(answer)
 
 
-def verdict_of_etcdctl(endpoints):
+def overview_of_etcdctl(endpoints):
     async def ask():
         flags = FlagSet(flags_of([ROOT])).parse([f"--endpoints={endpoints}", f"--command-timeout={PATIENCE_SECONDS}s"])
         async with contextlib.AsyncExitStack() as stack:
@@ -53,7 +53,11 @@ def verdict_of_etcdctl(endpoints):
             stack.push_async_callback(forwarder.close)
             return await overview(forwarder, Fields({}))
 
-    return asyncio.run(ask())["verdict"]["text"]
+    return asyncio.run(ask())
+
+
+def verdict_of_etcdctl(endpoints):
+    return overview_of_etcdctl(endpoints)["verdict"]["text"]
 
 
 def test_members_are_found_at_their_own_urls(tmp_path):
@@ -80,6 +84,7 @@ def test_members_without_own_urls_are_found_only_among_the_endpoints(tmp_path):
             done = ctl(shared, *words)
             assert done.returncode == 1 and done.stderr.count("answers there") == 2, done.stderr
             assert all(line.count("answers there") <= 1 for line in done.stderr.splitlines()), done.stderr
+        assert ctl(shared, "endpoint", "health", "--cluster").stderr.count("belongs to several members") == 1
         wait_until(lambda: verdict_of_etcdctl(shared) == "Health unknown: other members answer in place of m1 and m2")
 
         wait_until(lambda: verdict_of_etcdctl(endpoints) == "Healthy: tolerates 1 failure")

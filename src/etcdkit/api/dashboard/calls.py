@@ -38,6 +38,9 @@ class ClusterCalls(Protocol):
     async def read_metrics(self, member: rpc.Member) -> str:
         """Return the text of a member's /metrics; empty if they cannot be reached."""
 
+    async def find_split(self) -> str:
+        """Return why the endpoints are separate clusters; empty if nothing shows that."""
+
     async def has_v2_keys(self) -> bool | None:
         """Return whether the cluster has keys of the v2 API; None if v2 authentication hides that."""
 

@@ -154,6 +154,10 @@ class MemberCalls(WebOrigin):
     async def read_metrics(self, member: rpc.Member) -> str:
         return await self._read_metrics(member)
 
+    async def find_split(self) -> str:
+        """A member knows only the members of its own cluster."""
+        return ""
+
     async def has_v2_keys(self) -> bool:
         return self._has_v2_keys
 

@@ -9,7 +9,15 @@ from typing import Any, Final, NamedTuple
 from etcdkit.api.dashboard.calls import ClusterCalls, asks_for_login
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.numbers import read_numbers, read_release
-from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion, after_removal, has_quorum, judge
+from etcdkit.api.dashboard.quorum import (
+    Voice,
+    after_addition,
+    after_promotion,
+    after_removal,
+    has_quorum,
+    judge,
+    next_step,
+)
 from etcdkit.base.errors import INVALID_ARGUMENT, EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
@@ -51,7 +59,8 @@ async def find_member(calls: ClusterCalls, fields: Fields) -> rpc.Member:
 
 async def overview(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return the sentence about the cluster, its members, and what changes of them would mean."""
-    members, alarms = await asyncio.gather(list_members(calls), _list_alarms(calls))
+    members, listed, split = await asyncio.gather(list_members(calls), _list_alarms(calls), calls.find_split())
+    alarms, has_committed = listed or [], listed is not None
     found = await asyncio.gather(*(_ask(calls, member) for member in members))
     found = sorted(found, key=lambda each: each.name)
     answers = [each.status for each in found if each.status is not None]
@@ -59,13 +68,14 @@ async def overview(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     newest = max(answers, key=lambda it: (it.raftTerm, it.raftIndex, it.leader != 0), default=rpc.StatusResponse())
     voices = [each.voice for each in found]
     names = sorted({_ALARMS.get(alarm.alarm, "UNKNOWN") for alarm in alarms})
-    verdict = judge(voices, has_leader=newest.leader != 0, alarms=names)
+    verdict = judge(voices, has_leader=newest.leader != 0, alarms=names, has_committed=has_committed, split=split)
     index = max((status.raftIndex for status in answers), default=0)
     return {
         "cluster": f"{newest.header.cluster_id:x}",
         "revision": max((status.header.revision for status in answers), default=0),
         "term": newest.raftTerm,
         "verdict": verdict._asdict(),
+        "next_step": next_step(voices, has_committed=has_committed, split=split),
         "after_addition": after_addition(voices)._asdict(),
         "members": [_describe(each, voices, alarms, newest.leader, index) for each in found],
     }
@@ -113,17 +123,17 @@ def _describe(
     }
 
 
-async def _list_alarms(calls: ClusterCalls) -> Sequence[rpc.AlarmMember]:
-    """Return the alarms. Without a leader they cannot be read: that is worse than any of them."""
+async def _list_alarms(calls: ClusterCalls) -> Sequence[rpc.AlarmMember] | None:
+    """Return the alarms; None if the request was not committed, which is worse than any of them."""
     try:
         async with asyncio.timeout(calls.answer_seconds):
             return (await calls.call(method.MAINTENANCE_ALARM, rpc.AlarmRequest(action=rpc.AlarmRequest.GET))).alarms
     except TimeoutError:
-        return []
+        return None
     except EtcdError as error:
         if asks_for_login(error):
             raise
-        return []
+        return None
 
 
 async def _ask(calls: ClusterCalls, member: rpc.Member) -> _Found:

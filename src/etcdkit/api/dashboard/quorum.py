@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from etcdkit.base.quorum_advice import RECOVER_QUORUM
+
 GOOD: Final = "good"
 WARN: Final = "warn"
 BAD: Final = "bad"
@@ -38,14 +40,25 @@ def has_quorum(members: Sequence[Voice]) -> bool:
     return spare(*_count(members)) >= 0
 
 
-def judge(members: Sequence[Voice], *, has_leader: bool, alarms: Sequence[str] = ()) -> Verdict:
-    """Return the sentence with which the page begins."""
+def judge(
+    members: Sequence[Voice],
+    *,
+    has_leader: bool,
+    alarms: Sequence[str] = (),
+    has_committed: bool = False,
+    split: str = "",
+) -> Verdict:
+    """Return the sentence with which the page begins. `split` says why the endpoints are separate clusters."""
+    if split:
+        return Verdict(BAD, f"Split brain: {split}")
     voters, answering = _count(members)
     silent = [member.name for member in members if not member.answers]
     left = spare(voters, answering)
     unknown = [member.name for member in members if member.is_unknown]
-    if unknown:
-        text = f"Health unknown: other members answer in place of {_list(unknown)}"
+    if unknown or (left < 0 and has_committed):
+        text = f"Health unknown: the cluster has a quorum, but {_list(silent or unknown)} cannot be reached from here"
+        if unknown:
+            text = f"Health unknown: other members answer in place of {_list(unknown)}"
         if alarms:
             return Verdict(BAD, f"{text}. Alarm: {_list(alarms)}")
         return Verdict(WARN, text) if has_leader else Verdict(BAD, f"{text}. No leader is known")
@@ -63,6 +76,13 @@ def judge(members: Sequence[Voice], *, has_leader: bool, alarms: Sequence[str] =
     if voters == 1:
         return Verdict(GOOD, f"Healthy: single voter, {_tolerance(left)}")
     return Verdict(GOOD if left else WARN, f"Healthy: {_tolerance(left)}")
+
+
+def next_step(members: Sequence[Voice], *, has_committed: bool, split: str) -> str:
+    """Return what to do about a split brain or a lost quorum; otherwise nothing."""
+    if split:
+        return "Stop the clients. Then run `etcdctl doctor` with the same endpoints, and follow its advice."
+    return "" if has_committed or has_quorum(members) else f"Start the missing members. {RECOVER_QUORUM}"
 
 
 def after_removal(members: Sequence[Voice], removed: Voice) -> Verdict:

@@ -58,6 +58,9 @@ class Survivors:
     async def read_metrics(self, member):
         return ""
 
+    async def find_split(self):
+        return ""
+
 
 @pytest.mark.parametrize(
     ("indexes", "leader", "lags", "is_exact"),

@@ -2,7 +2,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion, after_removal, judge
+from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion, after_removal, judge, next_step
+from etcdkit.base.quorum_advice import RECOVER_QUORUM
 
 
 def members(*, up: int, down: int = 0) -> list[Voice]:
@@ -38,6 +39,16 @@ def test_members_behind_a_shared_url_are_neither_healthy_nor_down():
     assert judge(found, has_leader=True) == ("warn", text)
     assert judge(found, has_leader=False) == ("bad", f"{text}. No leader is known")
     assert judge(found, has_leader=True, alarms=["NOSPACE"]) == ("bad", f"{text}. Alarm: NOSPACE")
+
+
+def test_only_a_quorum_that_is_really_lost_gets_the_steps_of_a_recovery():
+    few = members(up=1, down=2)
+
+    assert next_step(few, has_committed=False, split="") == f"Start the missing members. {RECOVER_QUORUM}"
+    assert next_step(members(up=2, down=1), has_committed=False, split="") == ""
+    assert next_step(few, has_committed=True, split="") == ""
+    text = "Health unknown: the cluster has a quorum, but m2 and m3 cannot be reached from here"
+    assert judge(few, has_leader=True, has_committed=True) == ("warn", text)
 
 
 def test_a_removal() -> None:

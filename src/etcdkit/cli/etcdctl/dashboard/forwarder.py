@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from google.protobuf.message import Message
 
 from etcdkit.admin.backup.v2_keys import KEYS_PATH, lists_keys
+from etcdkit.admin.doctor.split_brain import describe_split, read_logs
 from etcdkit.admin.http import NoResponse
 from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, fetch_page
 from etcdkit.api.dashboard.calls import ANSWER_SECONDS_DEFAULT
@@ -77,6 +78,17 @@ class Forwarder:
             if are_metrics_of(member.ID, text):
                 return text
         return ""
+
+    async def find_split(self) -> str:
+        if self.is_one_member:
+            return ""
+        clients = {endpoint: self._client(endpoint) for endpoint in self._session.endpoints}
+        readings = []
+        with suppress(TimeoutError):  # A member that hangs must not hold up the page.
+            async with asyncio.timeout(2 * LOOK_SECONDS_MAX):
+                async for reading in read_logs(clients, LOOK_SECONDS_MAX):
+                    readings.append(reading)
+        return describe_split(readings)
 
     async def has_v2_keys(self) -> bool | None:
         context = self._session.ssl_context()

@@ -13,12 +13,14 @@ const COLORS = ["one", "two", "three", "four", "five", "six", "seven"];
 
 export function show(page) {
   const sentence = el("h1", { class: "verdict" }, "Asking all members …");
+  const nextStep = el("p", { class: "next-step" });
   const facts = el("p", { class: "soft facts" }, " ");
   const table = el("div", { class: "members" });
   const charts = el("div", { class: "charts" });
   const legend = el("p", { class: "legend" });
-  page.append(sentence, facts, table, el("h2", {}, "Last minutes"), legend, charts);
+  page.append(sentence, nextStep, facts, table, el("h2", {}, "Last minutes"), legend, charts);
   return observe((state, error) => {
+    nextStep.textContent = error ? "" : state.next_step;
     if (error) {
       sentence.className = "verdict bad";
       sentence.textContent = error.status === 0 ? "The server of this page does not answer." : error.message;
