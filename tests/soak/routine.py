@@ -13,6 +13,7 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, until
 from tests.soak.availability import NO_FAULT, Bound
 from tests.soak.cluster import retry, run
+from tests.soak.health import watching_health
 from tests.soak.load import PAUSE_SECONDS
 from tests.soak.locks import give_up_at_a_disconnected_member
 
@@ -132,7 +133,8 @@ class Routine:
     async def rolling_restart(self):
         for number in range(self.board.size):
             if number != ELDER:
-                await self.restart(number)
+                async with watching_health(self.board.cluster):
+                    await self.restart(number)
 
     async def restart(self, number, binary=None):
         board = self.board

@@ -1,0 +1,106 @@
+"""Doctor judges by member IDs and logs, not by addresses. It is quiet about a healthy cluster at any endpoints."""
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+from etcdkit import Client, admin
+from etcdkit.admin.doctor import diagnosis
+from etcdkit.testing import EtcdCluster, EtcdServer
+from etcdkit.testing.target import Target
+from tests.e2e.client.test_shared_client_url import verdict_of_etcdctl
+from tests.e2e.doctor.test_doctor import PATIENT, SPEED, ctl, executable, grpc_proxy, only, put_many, report  # noqa: F401
+from tests.e2e.doctor.test_doctor_advice import connect, examine, restart
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference_cluster import start_reference_cluster
+from tests.soak.health import watching_health
+
+ABOUT_MEMBERS = only("quorum", "commits", "agreement", "members")
+
+
+def alias(member):
+    return member.endpoint.replace("127.0.0.1", "localhost")
+
+
+def test_one_member_under_two_names_is_no_split_brain(executable):  # noqa: F811
+    with EtcdServer(executable=executable) as server:
+        with Client([server.endpoint, alias(server)], timeout=PATIENCE_SECONDS) as client:
+            assert examine(client, "agreement") == []
+        assert wait_until(lambda: verdict_of_etcdctl(f"{server.endpoint},{alias(server)}")).startswith("Health")
+
+
+def test_a_load_balancer_and_several_client_urls_under_load(tmp_path):
+    with EtcdCluster() as cluster, EtcdServer() as stranger:
+        first, second, third = cluster.members
+        # From here, some of its URLs lead to another member, and to another cluster.
+        urls = ",".join(f"http://{each}" for each in (stranger.endpoint, first.endpoint, alias(second)))
+        restart(second, [f"--advertise-client-urls={urls}"])
+        with grpc_proxy(cluster, tmp_path, "--advertise-client-url=") as proxy, ThreadPoolExecutor() as pool:
+            load = pool.submit(put_many, cluster.target, 1000)
+            for endpoints in ([first.endpoint], proxy.endpoints, [*proxy.endpoints, third.endpoint, alias(third)]):
+                done = ctl(Target(endpoints), "doctor", ABOUT_MEMBERS, PATIENT)
+                assert done.stdout == "3 of 3 voters work; 1 more may fail.\nNo problem found.\n", done.stderr
+            load.result()
+
+
+def test_an_advertised_zero_address_hides_no_dead_member():
+    with EtcdCluster() as cluster:
+        first, _, last = cluster.members
+        zero = f"http://0.0.0.0:{first.endpoint.partition(':')[2]}"  # On Linux it leads to loopback.
+        assert "Warning" not in ctl(cluster, "endpoint", "health", "--cluster", PATIENT).stderr
+        assert "leads each client to its own machine" not in last.log
+        restart(last, [f"--advertise-client-urls={zero}"])
+        assert "leads each client to its own machine" in last.log
+        report(cluster, [], ABOUT_MEMBERS)
+        at_first = replace(cluster.target, endpoints=[first.endpoint])
+        assert "--endpoints=ALL_MEMBERS" in report(at_first, ["members"], only("members"))["members"]["command"]
+
+        last.kill()
+
+        done = wait_until(lambda: (it := ctl(at_first, "endpoint", "health", "--cluster")).returncode == 0 and it)
+        assert done.stderr.count(f"Warning: the advertised URL {zero} leads each client to its own machine") == 1
+        two_work = {"until": lambda found: found["working_voters"] == 2}
+        found = report(cluster, ["members", "not-checked"], only("members"), "--command-timeout=2s", **two_work)
+        assert found["members"]["command"] == f"systemctl restart etcd  # on {last.name}"
+
+
+def test_the_summary_for_a_lone_member_on_loopback():
+    with EtcdServer() as server:
+        done = ctl(server, "doctor", SPEED, PATIENT)
+        assert done.returncode == 1
+        assert done.stdout.splitlines()[1] == (
+            "This is a single member on loopback. These warnings matter only in production: quorum, authentication."
+        )
+        assert report(server, ["quorum"], only("quorum"))["production_only"] == ["quorum"]
+
+
+def test_an_election_during_the_survey_is_no_lost_quorum(monkeypatch):
+    run_checks, seen = diagnosis._run_checks, []
+
+    def run_and_heal(*arguments):
+        facts, found = run_checks(*arguments)
+        seen.append(any(each.is_critical for each in found))
+        cluster.members[0].heal()
+        for member in cluster.members:
+            member.wait_ready()
+        return facts, found
+
+    with EtcdCluster(2) as cluster, connect(cluster) as client:
+        cluster.members[0].cut()
+        wait_until(lambda: not any(client.maintenance.status(each).leader_id for each in cluster.endpoints))
+        monkeypatch.setattr(diagnosis, "_run_checks", run_and_heal)
+        found = admin.diagnose(client, skip=ABOUT_MEMBERS.partition("=")[2])
+    assert seen == [True, False] and found.working_voters == 2
+
+
+def test_a_rolling_restart_with_tls_and_a_password(tmp_path):
+    async def restart_all():
+        for member in cluster.members:
+            async with watching_health(cluster):
+                await asyncio.to_thread(member.stop)
+                member.start(wait=False)
+                await asyncio.to_thread(member.wait_until_healthy)
+
+    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, tls=True, password="a") as cluster:
+        asyncio.run(restart_all())

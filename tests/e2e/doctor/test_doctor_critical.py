@@ -1,0 +1,359 @@
+"""Makes each critical state, and follows doctor's advice word for word. Then nothing is critical, and no key is lost.
+
+Commands are pasted into a shell. A step in prose is done only after `says` has found its words, in their order.
+"""
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from etcdkit import Client, admin
+from etcdkit.base.errors import EtcdError, NoSpace
+from etcdkit.base.quorum_advice import RECOVER_QUORUM
+from etcdkit.client.rpc import method
+from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.testing import EtcdCluster
+from etcdkit.testing.cluster import ClusterMember
+from etcdkit.testing.member import describe
+from etcdkit.testing.ports import free_port
+from tests.certificates import Authority
+from tests.e2e.client.test_shared_client_url import overview_of_etcdctl
+from tests.e2e.clusters.test_equal_member_ids import try_both_roles
+from tests.e2e.diverged_store import replace_in_store
+from tests.e2e.doctor.test_doctor import PATIENT, ctl, only
+from tests.e2e.doctor.test_doctor_advice import add_flags, flags_in, paste, restart
+from tests.e2e.slow_disk import changing_disk, set_sync_ms
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+
+# Doctor waits this long for each member that is down. On a busy machine it is asked again.
+HASTY_SECONDS = 2
+
+
+class Operator:
+    def __init__(self, cluster):
+        self.cluster, self.members = cluster, cluster.members
+        self.keys = {}
+        self.skip = ["syncs"]
+
+    def connect(self, *members, timeout=PATIENCE_SECONDS):
+        target = self.cluster.target
+        login = {"user": target.user, "password": target.password} if target.user else {}
+        return Client([each.endpoint for each in members or self.members], timeout=timeout, ca=target.ca, **login)
+
+    def put(self, key, value, *members):
+        with self.connect(*members) as client:
+            wait_until(lambda: client.put(key, value), ignoring=EtcdError)
+        self.keys[key] = value.encode()
+
+    def examine(self, *members):
+        with self.connect(*members, timeout=HASTY_SECONDS) as client:
+            return admin.diagnose(client, skip=self.skip).findings
+
+    def ask(self, text, *members):
+        """Wait for a critical finding with this text, and return its advice. `findings` are all of that run."""
+
+        def find():
+            self.findings = self.examine(*members)
+            return [each.command for each in self.findings if each.is_critical and text in each.text]
+
+        return wait_until(find, lambda: self.findings)[0]
+
+    def check_is_mended(self):
+        wait_until(lambda: not any(each.is_critical for each in self.examine()), self.examine)
+        for member in self.members:
+            with self.connect(member) as client:
+                assert {key: client.get(key).value for key in self.keys} == self.keys
+
+    def start_missing(self, advice):
+        assert advice.startswith("systemctl start etcd  # on the ")
+        for member in self.members:
+            member.launch()
+
+    def force(self, member, flags):
+        """Start it once with these flags."""
+        usual = member._program
+        member.kill()
+        add_flags(member, flags)
+        member.launch()
+        member._program = usual
+
+    def add_unstarted(self, *, is_learner):
+        member = ClusterMember(self.members[0]._program, Path.cwd(), "new", self.cluster._links, self.cluster)
+        with self.connect() as client:
+            client.rpc.cluster.member_add([member.peer_url], is_learner=is_learner)
+        return member
+
+    def add_again(self, member, staying):
+        member.kill()
+        move_aside(member)
+        with self.connect(*staying) as client:
+            wait_until(lambda: client.rpc.cluster.member_add([member.peer_url]), ignoring=EtcdError)
+        member.launch(describe([*staying, member]), state="existing")
+
+    def replace_member(self, advice, wrong):
+        says(advice, "remove all wrong members from the cluster", "move their data aside", "add them again")
+        staying = [each for each in self.members if each is not wrong]
+        with self.connect(*staying) as client:
+            [listed] = [each for each in client.rpc.cluster.member_list().members if each.name == wrong.name]
+            client.rpc.cluster.member_remove(listed.ID)
+        self.add_again(wrong, staying)
+
+    def diverge(self, member, old, new):
+        with self.connect(member) as client:
+            client.get("key")
+            client.maintenance.defragment(member.endpoint)  # It commits the store.
+        member.kill()
+        replace_in_store(member._data_directory, old, new)
+        member.start()
+
+    def restore_alone(self, members, flags=lambda member: ""):
+        paste(f"etcdctl --endpoints={self.members[0].endpoint} snapshot save backup.db")
+        for member in members:
+            member.clear()
+        for member in members:
+            paste(f"etcdutl snapshot restore backup.db --data-dir={member._data_directory} {flags(member)}")
+            member.launch()
+
+
+def says(advice, *steps):
+    assert re.search(".*".join(map(re.escape, steps)), advice), advice
+
+
+def move_aside(member):
+    if member._data_directory.exists():
+        member._data_directory.rename(f"{member._data_directory}.aside-{member.pid}")
+
+
+def members_are_down(operator):
+    operator.members[1].kill()
+    advice = operator.ask("Only 1 of 2 voters answer, and the cluster needs 2.")
+    assert not any(each.command.startswith("etcdctl") for each in operator.findings if each.check != "not-checked")
+    overview = overview_of_etcdctl(operator.members[0].endpoint)
+    assert advice.endswith(RECOVER_QUORUM) and overview["next_step"].endswith(RECOVER_QUORUM)
+    operator.start_missing(advice)
+    operator.check_is_mended()
+
+    for member in operator.members:
+        member.kill()
+    operator.start_missing(operator.ask("No endpoint lists the members"))
+
+
+def no_login_without_a_quorum(operator):
+    operator.members[1].kill()
+    operator.start_missing(operator.ask("runs, but has no leader"))
+
+
+def the_network_is_cut(operator):
+    operator.members[0].cut()
+    advice = operator.ask("2 of 2 voters answer, but only 0 have a leader, and")
+    says(advice, "curl", *(f"{member.peer_url}/version" for member in operator.members), "mend the network")
+    operator.members[0].heal()
+
+
+def a_disk_is_too_slow(operator):
+    [member] = operator.members
+    variables = " ".join(f"{name}={value}" for name, value in changing_disk(Path.cwd()).items())
+    Path("etcd").write_text(f'#!/bin/sh\nexec env {variables} {ours_binary("etcd")} "$@"\n')
+    Path("etcd").chmod(0o755)
+    restart(member, [], executable="etcd")
+    set_sync_ms(Path.cwd(), member.pid, 2 * HASTY_SECONDS * 1000)
+    says(operator.ask("commits nothing"), "iostat", "a disk hangs or is too slow")
+    set_sync_ms(Path.cwd(), member.pid, 0)
+
+
+def a_majority_is_lost_and_one_survivor_is_behind(operator):
+    behind, newest, *lost = operator.members
+    behind.cut()
+    operator.put("late", "acknowledged", newest)
+    for member in lost:
+        member.clear()
+    advice = operator.ask("Only 2 of 4 voters answer")
+
+    says(advice, "stop the others", "on each", "highest log last term", "highest log last index", "Copy", "once")
+    positions = {}
+    for member in (behind, newest):
+        member.kill()
+        shown = paste(re.search("`(etcdutl .*?)`", advice)[1].replace("DATA_DIR", str(member._data_directory)))
+        positions[member] = [int(re.search(rf"log last {name}: (\d+)", shown)[1]) for name in ("term", "index")]
+    chosen = max(positions, key=positions.get)
+    shutil.copytree(chosen._data_directory, "copy")
+    operator.force(chosen, flags_in(advice))
+    says(advice, "Add the others again, without their data")
+    behind.heal()
+    operator.add_again(behind, [chosen])
+    del operator.members[2:]
+
+
+def only_a_learner_is_left(operator):
+    [voter] = operator.members
+    learner = operator.add_unstarted(is_learner=True)
+    learner.launch(describe([voter, learner]), state="existing")
+    with operator.connect(learner) as client:
+        wait_until(lambda: client.rpc.kv.get(b"key", serializable=True).kvs, ignoring=EtcdError)
+    voter.clear()
+    advice = operator.ask("No endpoint lists the members")
+    says(advice, "learners too")
+    operator.force(learner, flags_in(advice))
+    operator.members[:] = [learner]
+
+
+def a_second_voter_was_added_but_not_started(operator):
+    added = operator.add_unstarted(is_learner=False)
+    operator.ask("Only 1 of 2 voters answer")
+
+    assert "member remove" not in str(operator.findings), "that needs the lost quorum"
+    [advice] = [each.command for each in operator.findings if "has never started" in each.text]
+    add_flags(added, flags_in(advice.replace("NAME", added.name)))
+    operator.members.append(added)
+    added.launch()
+
+
+def each_member_was_restored_alone(operator):
+    first, second = operator.members
+    operator.skip.append("authentication")  # It would connect to the default peer URL, which is not this test's.
+    operator.restore_alone(operator.members)
+    operator.put("first", "1", first)
+    operator.put("second", "2", second)
+    advice = operator.ask("answer as one member")
+    assert not any("--auto-join" in each.command for each in operator.findings)
+    done = ctl(operator.cluster, "doctor", only("agreement"), PATIENT)
+    assert done.returncode == 2 and "voters work" not in done.stdout
+    endpoints = ",".join(operator.cluster.endpoints)
+    wait_until(lambda: overview_of_etcdctl(endpoints)["verdict"]["text"].startswith("Split brain: "))
+    unite(operator, advice)
+
+
+def two_members_were_forced_to_be_new_clusters(operator):
+    first, second = operator.members
+    for member in operator.members:
+        operator.force(member, ["--force-new-cluster"])
+    operator.put("first", "1", first)
+    operator.put("second", "2", second)
+    unite(operator, operator.ask("have one cluster ID, but separate logs"))
+
+
+def unite(operator, advice):
+    assert "+ second" in paste(advice)
+    says(advice, "choose one file", "stop all members", "move their data aside", "On each", "Start", "put the keys")
+    for member in operator.members:
+        member.kill()
+        move_aside(member)
+    for member in operator.members:
+        values = {"FILE": "side1.db", "NAME": member.name, "DATA_DIR": member._data_directory, "NEW_TOKEN": "new"}
+        values |= {"PEER_URL": member.peer_url, "ALL_MEMBERS": describe(operator.members)}
+        command = re.search("`(etcdutl .*?)`", advice)[1]
+        paste(re.sub("[A-Z_]{4,}", lambda word, values=values: str(values[word[0]]), command))
+        member.launch()
+    operator.put("second", "2")
+
+
+def a_former_member_still_runs(operator):
+    former, kept = operator.members
+    former.cut()  # Otherwise it learns of its removal, and exits.
+    operator.force(kept, ["--force-new-cluster"])
+    operator.put("late", "acknowledged", kept)
+    says(operator.ask("list different members"), f"systemctl stop etcd  # at {former.endpoint}:", "drop the endpoint")
+    former.kill()
+    operator.members.remove(former)
+
+
+def one_member_was_restored_alone(operator):
+    first, _, wrong = operator.members
+    flags = f"--name={wrong.name} --initial-cluster={describe([wrong])} --initial-advertise-peer-urls={wrong.peer_url}"
+    operator.restore_alone([wrong], lambda member: flags)
+    operator.put("late", "acknowledged", first)
+    advice = operator.ask(f"of member {wrong.name}, cluster ", first)
+    assert "- late" in paste(advice)
+    operator.replace_member(advice, wrong)
+
+
+def keys_differ(operator):
+    operator.diverge(operator.members[1], b"right-value", b"wrong-value")
+    advice = operator.ask("different hashes")
+    assert "~ key" in paste(advice)
+    operator.replace_member(advice, operator.members[1])
+
+
+def users_differ(operator):
+    with operator.connect() as client:
+        client.rpc.call(method.USER_ADD, rpc.AuthUserAddRequest(name=b"right-user", password=b"secret"))
+    operator.diverge(operator.members[1], b"right-user", b"wrong-user")
+    advice = operator.ask("different users")
+    assert paste(advice).split() == ["right-user", "wrong-user"]
+    operator.replace_member(advice, operator.members[1])
+
+
+def roles_differ(operator):
+    first, second = operator.members
+    restart(second, ["--max-learners=2"])
+    with operator.connect(first) as client:
+        client.rpc.cluster.member_add([f"http://127.0.0.1:{free_port()}"], is_learner=True)
+        wait_until(lambda: try_both_roles(client.rpc))
+    paste(operator.ask("is a voter for m0, but a learner for m1"))
+
+
+def the_alarm_corrupt(operator):
+    wrong = operator.members[1]
+    operator.diverge(wrong, b"right-value", b"wrong-value")
+    with operator.connect(wrong) as client:
+        its_id = client.rpc.maintenance.status().header.member_id
+        alarm = rpc.AlarmRequest(action=rpc.AlarmRequest.ACTIVATE, alarm=rpc.CORRUPT, memberID=its_id)
+        client.rpc.call(method.MAINTENANCE_ALARM, alarm)
+    advice = operator.ask("The alarm CORRUPT")
+    assert len({line.split(", ")[1] for line in paste(advice).splitlines()}) == 2
+    operator.replace_member(advice, wrong)
+    paste(advice.rpartition("then: ")[2])
+
+
+def the_alarm_nospace(operator):
+    with operator.connect() as client, pytest.raises(NoSpace):
+        for _ in range(1000):
+            client.put("large", b"x" * 100_000)
+    paste(operator.ask("The alarm NOSPACE"))
+    operator.put("late", "fits")
+
+
+def a_certificate_has_expired(operator):
+    flags = dict(flag.split("=") for flag in operator.members[0]._program.certificates.flags)
+    files = {"new.crt": flags["--cert-file"], "new.key": flags["--key-file"]}
+    expired = Authority(Path.cwd(), "ca").issue("expired", days=(-2, -1))
+    for (new, served), old in zip(files.items(), (expired.cert, expired.key), strict=True):
+        shutil.move(served, new)
+        shutil.move(old, served)
+    advice = operator.ask("A certificate expired")
+    for new, served in files.items():
+        paste(advice.replace("NEW_FILE", new).replace("FILE", served))
+
+
+STATES = {
+    members_are_down: {"size": 2},
+    no_login_without_a_quorum: {"size": 2, "root_password": "secret"},
+    the_network_is_cut: {"size": 2},
+    a_disk_is_too_slow: {"size": 1},
+    a_majority_is_lost_and_one_survivor_is_behind: {"size": 4},
+    only_a_learner_is_left: {"size": 1},
+    a_second_voter_was_added_but_not_started: {"size": 1},
+    each_member_was_restored_alone: {"size": 2},
+    two_members_were_forced_to_be_new_clusters: {"size": 2},
+    a_former_member_still_runs: {"size": 2},
+    one_member_was_restored_alone: {"size": 3},
+    keys_differ: {"size": 2},
+    users_differ: {"size": 2},
+    roles_differ: {"size": 2},
+    the_alarm_corrupt: {"size": 2},
+    the_alarm_nospace: {"size": 1, "flags": ["--quota-backend-bytes=4000000"]},
+    a_certificate_has_expired: {"size": 1, "tls": True},
+}
+
+
+@pytest.mark.parametrize("state", STATES)
+def test_critical_advice_works_word_for_word(state, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with EtcdCluster(**STATES[state]) as cluster:
+        operator = Operator(cluster)
+        operator.put("key", "right-value")
+        state(operator)
+        operator.check_is_mended()
