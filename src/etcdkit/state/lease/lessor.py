@@ -243,7 +243,8 @@ class Lessor:
             # Upstream first waits for the revoke that is in progress, then returns the same error.
             raise LeaseNotFound
         assert lease.remaining_ttl <= 0, "the next leader would go by the checkpoint"
-        lease.deadline = now + lease.ttl
+        # The extra time from `promote` stays: it covers keep-alives that the old leader still answers.
+        lease.deadline = max(lease.deadline, now + lease.ttl)
         self.renewed_count += 1
         return lease.ttl
 

@@ -206,6 +206,17 @@ def test_new_leader_gives_full_time_and_an_election_more(member: Member) -> None
     assert member.lessor.expired(120.0, 10) == [1]
 
 
+def test_a_keep_alive_leaves_a_lease_the_extra_time_of_a_new_leader(member: Member) -> None:
+    member.grant(1, 10)
+    member.lessor.demote()
+    member.lessor.promote(109.0, 1.0)
+    assert member.lessor.renew(1, 109.1) == 10
+    # The old leader may have renewed it at 109.9.
+    assert member.lessor.renew(1, 119.8) == 10
+    assert member.lessor.expired(129.7, 10) == []
+    assert member.lessor.expired(129.9, 10) == [1]
+
+
 def test_many_leases_of_a_new_leader_do_not_end_at_once(member: Member) -> None:
     member.lessor.demote()
     for lease_id in range(1, 2001):
