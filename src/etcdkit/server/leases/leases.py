@@ -84,6 +84,7 @@ class Leases:
         is_deposed = not is_self and (self.waits_for_term or self._lessor.is_primary)
         self.waits_for_term = is_self
         self._lessor.demote()
+        self._pacer.on_leader_change()
         self._checkpoints.on_leader_change()
         self._forwarding.leader_takes_batches = True
         if is_deposed or (self._leader.leader_id and self._has_fast_failover):

@@ -123,5 +123,9 @@ class RevokePacer:
                 due.append(lease_id)
         return due
 
+    def on_leader_change(self) -> None:
+        """Forget the expired leases: if this member leads again, they have new deadlines."""
+        self._waiting.clear()
+
     def finish(self, lease_id: int) -> None:
         self._in_flight.discard(lease_id)

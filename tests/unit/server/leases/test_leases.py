@@ -105,6 +105,23 @@ def test_one_call_revokes_all_expired_leases(tmp_path: Path) -> None:
     run(scenario())
 
 
+def test_a_leader_that_is_elected_again_forgets_which_leases_had_expired(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with running_server(tmp_path) as (server, _):
+            grant(server)
+            leases = make_leases(server, later_seconds=2 * TTL_SECONDS)
+            leases.end_expired()
+            await until(lambda: leases.expired_total > 0)
+            leases.on_leader_change(is_self=True)
+            leases.start_expiry()
+            revoked_most = leases.expired_total + REVOKES_IN_FLIGHT_MAX
+            await until(lambda: not server.tasks._tasks)
+
+            assert leases.expired_total <= revoked_most < LEASES
+
+    run(scenario())
+
+
 def test_after_the_stop_nothing_more_is_proposed(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with running_server(tmp_path) as (server, _):
