@@ -314,7 +314,10 @@ class RaftNode:
     def _make_write(self, message: Message) -> Write:
         hard_state, changes_vote = None, False
         if message.term:
-            changes_vote = message.term != self._written.term or message.vote != self._written.vote
+            known = self._written
+            changes_vote = message.term != known.term or message.vote != known.vote
+            if changes_vote and message.term == known.term and known.vote:
+                raise InvariantError(f"vote of term {known.term} would change from {known.vote:x} to {message.vote:x}")
             self._written = hard_state = HardState(message.term, message.vote, message.commit)
         must_sync = changes_vote or bool(message.entries) or message.snapshot is not None
         write = Write(message.entries, hard_state, message.snapshot, message.responses, must_sync)

@@ -405,3 +405,14 @@ def test_a_candidate_asks_for_votes_only_when_its_term_is_on_disk() -> None:
     member.persisted(effects.write)
 
     assert [message.type for later in drain(member) for message in later.messages] == [MSG_VOTE, MSG_VOTE]
+
+
+@pytest.mark.parametrize("vote", [0, 3])
+def test_a_vote_cannot_be_changed_within_its_term(vote: int) -> None:
+    member, _ = make_member((1, 2, 3))
+    member.step(Message(MSG_VOTE, to=1, from_=OTHER, term=2, index=1, log_term=1))
+    drain(member)
+    member._raft.vote = vote
+
+    with pytest.raises(InvariantError, match=f"vote of term 2 would change from 2 to {vote}"):
+        drain(member)
