@@ -4,8 +4,9 @@
 #   tools/clients.sh quick    for `make test`: the etcd 3.4 of Debian 12
 #   tools/clients.sh proxies  for `make client-campaign`: HAProxy and nginx
 #   tools/clients.sh helm     for `make deploy-test`: Helm, with micromamba from conda-forge
-#   tools/clients.sh          all these, Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its etcd 3.5,
-#                             3.6 and 3.7, its benchmark tool, and the scenarios of its raft library
+#   tools/clients.sh spin     for `make models`: the model checker Spin
+#   tools/clients.sh          the first three, Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its
+#                             etcd 3.5, 3.6 and 3.7, its benchmark tool, and the scenarios of its raft library
 #   tools/clients.sh faults   for `make program-faults`: with Go, its etcd 3.5 and 3.7; as root PostgreSQL, a JDK and Maven
 #
 # Node is not installed: Debian's npm needs hundreds of packages.
@@ -28,6 +29,7 @@ has() {
     helm) command -v helm || .clients/helm/bin/helm version ;;
     java) command -v javac && command -v mvn ;;
     chromium) command -v chromium ;;
+    spin) PATH=$folder/usr/bin:$PATH spin -V | grep '^Spin Version' ;;
     node) command -v node && command -v npm && timeout 20 npm view etcd3@1.1.2 version ;;
     etcd-*) [ -x ".reference/${1#etcd-}/etcdutl" ] ;;
     benchmark) [ -x .reference/benchmark/benchmark ] ;;
@@ -39,7 +41,7 @@ get() {
   case $1 in
     # Other releases of Debian have another etcd in that package.
     etcd34) update && apt-cache show --no-all-versions etcd-server | grep -q '^Version: 3\.4\.' && unpack etcd-server etcd-client ;;
-    prometheus) unpack prometheus ;;
+    prometheus | spin) unpack "$1" ;;
     vipmanager) unpack vip-manager ;;
     # With the libraries that this machine lacks.
     haproxy | nginx) update && unpack "$1" $(apt-get install -s --no-install-recommends "$1" | awk '/^Inst lib/ { print $2 }') ;;
@@ -93,8 +95,8 @@ if [ "${1:-}" = quick ]; then
   provide etcd34
 elif [ "${1:-}" = proxies ]; then
   provide haproxy nginx
-elif [ "${1:-}" = helm ]; then
-  provide helm
+elif [ "${1:-}" = helm ] || [ "${1:-}" = spin ]; then
+  provide "$1"
 elif [ "${1:-}" = faults ]; then
   provide etcd-3.5.36 etcd-3.7.4 postgresql java
 else

@@ -43,6 +43,7 @@ STEPS: Final = {
     "damage-cluster": "damage-cluster",
     "repair-model": "repair-model",
     "sim": "sim SEEDS=2000",
+    "models": "models",
     "kubernetes": "kubernetes",
     "kubernetes-slow-list": "kubernetes ARGS=--slow-list",
     "deploy-test": "deploy-test",

@@ -1,0 +1,144 @@
+/* Leases: one lease under changing leaders, with drifting clocks, checkpoints and unequal election timeouts.
+ *
+ * Checked
+ *   - Until the time that a keep-alive has promised, the leader neither refuses the lease nor applies its revocation.
+ *
+ * The promise is the TTL from the response, less two allowances. Both are zero with equal clocks and timeouts.
+ *
+ * Time passes in ticks of the fastest clock. Times are kept as countdowns, so neither time nor terms are bounded. An
+ * election can happen at any moment, as after a leader transfer or a fast failover. Deposed leaders do not affect each
+ * other, so the model keeps any one of them. It has the worst case: a quorum has confirmed it just before.
+ *
+ * Bounds: TTL; election timeouts from SHORTEST to LONGEST; the deposed leader's clock loses up to DRIFT ticks;
+ * PENDING entries are proposed and not applied.
+ */
+
+mtype = {
+  CONFIRM_LEADER,        /* server/leases/leadership_check.py: an old confirmation shortens the TTL of the response */
+  COUNT_FROM_ASKING,     /* server/leases/leadership_check.py: its age counts from when the round began */
+  PROMOTE_AFTER_APPLY,   /* server/leases/leases.py: a leader first applies an entry of its term */
+  REVOKE_IN_TERM,        /* server/leases/leases.py: a revocation is proposed in its leader's term or never */
+  CHECKPOINT_IN_TERM,    /* server/leases/leases.py: and so is a checkpoint */
+  PROMOTE_EXTENDS,       /* state/lease/lessor.py: a new leader adds its election timeout */
+  RENEWAL_KEEPS_EXTRA,   /* state/lease/lessor.py: a keep-alive does not take that time away */
+  EXPIRED_STAYS_EXPIRED, /* state/lease/lessor.py: no keep-alive after the deadline */
+  WAIT_FOR_RESET,        /* server/leases/checkpoints.py: no response while a checkpoint is applied */
+  WAIT_FOR_CHECKPOINT,   /* server/leases/checkpoints.py: or proposed */
+  ALLOW_FOR_DRIFT,       /* the promise is shorter by what a clock can lose */
+  ALLOW_FOR_TIMEOUTS     /* and by what the leader's election timeout exceeds the shortest one */
+}
+#include "common.h"
+
+/* An entry is a checkpoint's remaining TTL, or one of these. */
+#define RESET  0
+#define REVOKE 255
+chan log = [PENDING] of { byte };
+
+byte checkpoint; /* the last one that was applied */
+bool is_revoked;
+
+/* The leader. */
+byte election; /* its election timeout */
+byte deadline; /* ticks until it takes the lease for expired */
+byte proposed; /* how many of its checkpoints are in `log` */
+
+/* The deposed leader, if it still responds to keep-alives. */
+byte old_election; /* 0: there is none */
+byte old_age;      /* ticks since the round began that has confirmed it, by its own clock */
+byte old_lost;     /* ticks that its clock has lost */
+bool old_is_asking;
+
+/* An entry that a deposed leader has not appended, and may forward. */
+chan forwarded = [1] of { byte };
+
+byte promised; /* ticks */
+byte value;    /* scratch, zero between steps */
+
+#define MAY_RENEW   (deadline > 0 || !RULE(EXPIRED_STAYS_EXPIRED))
+#define MAY_RESPOND ((!checkpoint || !RULE(WAIT_FOR_RESET)) && (!proposed || !RULE(WAIT_FOR_CHECKPOINT)))
+#define LATENESS    (RULE(CONFIRM_LEADER) * MAX(0, old_age - old_election))
+#define ALLOWANCE(timeout) (RULE(ALLOW_FOR_DRIFT) * DRIFT + RULE(ALLOW_FOR_TIMEOUTS) * (timeout - SHORTEST))
+
+inline tick() {
+  promised = MAX(promised - 1, 0);
+  if
+  :: deadline > 0 -> deadline--
+  :: true /* a slow clock, or a stalled member: state/lease/clock.py */
+  fi;
+  if
+  :: old_election -> old_age = MIN(old_age + 1, LONGEST + TTL)
+  :: old_election && old_lost < DRIFT -> old_lost++
+  :: else
+  fi
+}
+
+inline apply() {
+  log ? value;
+  if
+  :: value == REVOKE -> assert(promised == 0); is_revoked = true
+  :: value == RESET -> checkpoint = 0
+  :: else -> checkpoint = value; proposed = MAX(proposed - 1, 0)
+  fi
+}
+
+inline elect() {
+  if
+  :: election && MAY_RENEW && MAY_RESPOND ->
+     old_election = election; old_age = 0; old_lost = 0; old_is_asking = !RULE(COUNT_FROM_ASKING)
+  :: true
+  fi;
+  /* The new leader has the first few of the pending entries. */
+  do
+  :: len(log) > 0 -> apply()
+  :: break
+  od;
+  do
+  :: len(log) > 0 && RULE(PROMOTE_AFTER_APPLY) ->
+     log ? value;
+     if
+     :: len(forwarded) == 0 && (value == REVOKE -> !RULE(REVOKE_IN_TERM) : !RULE(CHECKPOINT_IN_TERM)) ->
+        forwarded ! value
+     :: else
+     fi
+  :: else -> break
+  od;
+  select(election : SHORTEST .. LONGEST);
+  deadline = (checkpoint -> checkpoint : TTL) + RULE(PROMOTE_EXTENDS) * election;
+  proposed = 0
+}
+
+inline renew() {
+  deadline = (RULE(RENEWAL_KEEPS_EXTRA) -> MAX(deadline, TTL) : TTL);
+  if :: MAY_RESPOND -> promised = MAX(promised, TTL - ALLOWANCE(election)) :: else fi
+}
+
+inline propose() {
+  if
+  :: deadline == 0 -> log ! REVOKE
+  :: deadline > 0 && deadline < TTL -> log ! deadline; proposed++
+  :: checkpoint || proposed -> log ! RESET
+  :: len(forwarded) > 0 -> forwarded ? value; log ! value
+  :: else
+  fi
+}
+
+active proctype cluster() {
+  atomic { elect() }
+end:
+  do
+  :: atomic {
+       !is_revoked;
+       if
+       :: tick()
+       :: elect()
+       :: MAY_RENEW -> renew()
+       :: len(log) < PENDING -> propose()
+       :: len(log) > 0 -> apply()
+       :: old_election -> promised = MAX(promised, TTL - LATENESS - ALLOWANCE(old_election))
+       :: old_is_asking -> old_age = 0; old_is_asking = false
+       fi;
+       assert(promised <= deadline);
+       value = 0
+     }
+  od
+}
