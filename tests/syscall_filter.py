@@ -1,6 +1,6 @@
 """Runs a command under a seccomp filter, as systemd or a container runtime does. Linux on x86-64 only.
 
-python syscall_filter.py kill|refuse CALL[,CALL...] COMMAND...
+python syscall_filter.py kill|refuse|lack CALL[,CALL...] COMMAND...
 """
 
 import ctypes
@@ -16,6 +16,7 @@ CALLS = {
     "sendfile": (40,),
     "madvise": (28,),
     "setitimer": (38,),
+    "flock": (73,),
     "getrusage": (98,),
     "setpriority": (141,),
     "sched_setparam": (142,),
@@ -39,9 +40,10 @@ CALLS = {
     "SO_SNDBUF": (54, 2, socket.SO_SNDBUF),
     "SO_KEEPALIVE": (54, 2, socket.SO_KEEPALIVE),
     "F_SETPIPE_SZ": (72, 1, 1031),
+    "shared_mapping": (9, 3, 1),  # mmap with MAP_SHARED
     "writable_code": (9, 2, 7),  # mmap with PROT_READ | PROT_WRITE | PROT_EXEC: systemd's MemoryDenyWriteExecute
 }
-ACTIONS = {"kill": 0x80000000, "refuse": 0x50000 | errno.EPERM}
+ACTIONS = {"kill": 0x80000000, "refuse": 0x50000 | errno.EPERM, "lack": 0x50000 | errno.ENODEV}
 LOAD, JUMP_IF_EQUAL, RETURN, ALLOW = 0x20, 0x15, 0x06, 0x7FFF0000
 PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS, SECCOMP_MODE_FILTER = 22, 38, 2
 

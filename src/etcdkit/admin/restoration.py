@@ -32,6 +32,7 @@ from etcdkit.server.repair.rescue import Rescued
 from etcdkit.state.members import Member
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.bolt.pages import BoltError
+from etcdkit.storage.wal.directory import is_empty_mount
 
 # A member's start adds this prefix; the restore of 3.5 does not.
 START_PREFIX: Final = "error setting up initial cluster: "
@@ -149,7 +150,7 @@ def _check_folders(data_dir: str, wal_dir: str) -> None:
         is_free = False
     if not is_free:
         raise AdminError(f'data-dir "{data_dir}" not empty or could not be read')
-    if os.path.lexists(wal_dir):
+    if os.path.lexists(wal_dir) and not is_empty_mount(wal_dir):
         raise AdminError(f'wal-dir "{wal_dir}" exists')
 
 

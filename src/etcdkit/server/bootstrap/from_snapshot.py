@@ -49,6 +49,7 @@ from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.schema.revisions import encode_revision
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files
+from etcdkit.storage.wal.directory import is_empty_mount
 
 FIRST_TERM: Final = 1
 REVISION_MAX: Final = 2**63 - 1
@@ -75,15 +76,16 @@ def restore(
 ) -> None:
     """Create the member's files. Raise ArchiveRefused, StorageError or OSError.
 
-    `data_dir/member` and `wal_dir` must not exist. `snapshot` is a file, whose hash is checked if `check_hash`, or the
-    data directory of a stopped member. `bump_revision` raises the newest revision by that much, and marks it as
-    compacted; `on_bump` gets the old and the new one. `on_database` is called once the database is written, `on_member`
-    for each member, `on_rescued` with what was left of a data directory. Its log may be in `source_wal_dir`.
+    `data_dir/member` and `wal_dir` must not exist, except as empty mount points. `snapshot` is a file, whose hash is
+    checked if `check_hash`, or the data directory of a stopped member. `bump_revision` raises the newest revision by
+    that much, and marks it as compacted; `on_bump` gets the old and the new one. `on_database` is called once the
+    database is written, `on_member` for each member, `on_rescued` with what was left of a data directory. Its log may
+    be in `source_wal_dir`.
     """
     if not snapshot.is_dir() and not is_lmdb(snapshot):  # a store has checksums instead
         check_digest(snapshot, check_hash=check_hash)
     for path in (data_dir / "member", wal_dir):
-        if path.exists():
+        if path.exists() and not is_empty_mount(path):
             raise StorageError(f"{path} exists already")
     snap_dir = DataDir(data_dir).snap
     with keeping_owner(data_dir, snap_dir.parent, wal_dir), removing_on_failure(snap_dir), removing_on_failure(wal_dir):

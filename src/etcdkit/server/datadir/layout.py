@@ -14,6 +14,7 @@ from etcdkit.base.files import sync_name
 from etcdkit.base.invariant import InUse, StorageError
 from etcdkit.server.datadir.record import RecordFile
 from etcdkit.storage.backend.store_version import STORE_FILE
+from etcdkit.storage.file_system import IS_LOCKED, lock_error
 from etcdkit.storage.wal.directory import MARK_NAME
 from etcdkit.storage.wal.names import list_segments
 
@@ -95,5 +96,7 @@ def _lock(path: Path, data_dir: Path) -> int:
         system.take_ofd_lock(descriptor, is_shared=True)
     except OSError as error:
         os.close(descriptor)
+        if error.errno not in IS_LOCKED:
+            raise lock_error(path, error) from error
         raise InUse(f"{data_dir} is in use by a running member ({path} is locked): stop it first") from error
     return descriptor

@@ -41,6 +41,7 @@ from etcdkit.storage.backend.pages.page_file import PageFile
 from etcdkit.storage.backend.pages.slack import Slack
 from etcdkit.storage.backend.pages.wholeness import check_whole
 from etcdkit.storage.backend.prefetch import Prefetcher
+from etcdkit.storage.file_system import IS_LOCKED, lock_error, mapping_hint
 from etcdkit.storage.maintenance_rules import check_copy
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal.files import make_directory, preallocate, storage_errors
@@ -112,7 +113,9 @@ class StoreVersion:
             raise self.damaged(f"cannot open the store: {error}") from error
         except lmdb.MemoryError as error:
             raise StorageError(f"cannot open the store {path}: {error}: {NO_ADDRESSES_HINT}") from error
-        except (lmdb.Error, OSError) as error:
+        except lmdb.Error as error:
+            raise StorageError(f"cannot open the store {path}: {error}{mapping_hint(error)}") from error
+        except OSError as error:
             raise StorageError(f"cannot open the store {path}: {error}") from error
 
     def _open_databases(self, *, is_new: bool, has_checksums: bool) -> None:
@@ -356,10 +359,16 @@ def _lock_file_of(file: Path) -> Path:
 
 def _take_lock(file: Path, *, is_shared: bool) -> int:
     descriptor = os.open(file, (os.O_RDONLY if is_shared else os.O_RDWR) | os.O_CLOEXEC)
-    with suppress(OSError):
+    try:
         fcntl.flock(descriptor, (fcntl.LOCK_SH if is_shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
-        if os.path.samestat(os.fstat(descriptor), file.stat()):  # else its owner has just replaced it
-            return descriptor
+    except OSError as error:
+        if error.errno not in IS_LOCKED:
+            os.close(descriptor)
+            raise lock_error(file, error) from error
+    else:
+        with suppress(OSError):
+            if os.path.samestat(os.fstat(descriptor), file.stat()):  # else its owner has just replaced it
+                return descriptor
     os.close(descriptor)
     raise InUse(f"the store {file} is in use by another process")
 

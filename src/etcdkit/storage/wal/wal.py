@@ -257,7 +257,7 @@ class Wal:
         """Remove and close a log that `create` has just made."""
         self._remove_next()
         for segment in self._segments:
-            remove_segment(self.directory, segment.name, segment.fd)
+            remove_segment(self.directory, segment.name.file_name(), segment.fd)
         self._failure = StorageError("wal: discarded")
         self.close()
 

@@ -39,7 +39,7 @@ def test_a_new_log_is_private_preallocated_and_whole(tmp_path: Path) -> None:
     assert segment.stat().st_mode & 0o777 == 0o600
     assert directory.stat().st_mode & 0o777 == 0o700
     assert directory.parent.stat().st_mode & 0o777 == 0o700
-    assert not (tmp_path / "member" / "wal.tmp").exists()
+    assert list(directory.iterdir()) == [segment]
     assert [(record.type, record.data) for record in decode_log(segment.read_bytes()[:4096])] == [
         (4, b""),
         (1, b"meta"),
@@ -49,9 +49,8 @@ def test_a_new_log_is_private_preallocated_and_whole(tmp_path: Path) -> None:
 
 
 def test_an_unfinished_creation_is_begun_anew(tmp_path: Path) -> None:
-    (tmp_path / "wal.tmp").mkdir()
-    (tmp_path / "wal.tmp" / "0000000000000000-0000000000000000.wal").write_bytes(b"half")
     (tmp_path / "wal").mkdir()
+    (tmp_path / "wal" / "0.tmp").write_bytes(b"half")
     Wal.create(str(tmp_path / "wal"), b"meta", segment_bytes=SMALL).close()
     assert read_contents(str(tmp_path / "wal"), WalSnapshot()).metadata == b"meta"
 
