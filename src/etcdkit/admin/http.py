@@ -119,10 +119,11 @@ def _connect(url: Url, limits: Limits) -> socket.socket:
 
 def _split_host(url: Url) -> tuple[str, str]:
     """Return host and port; the latter may be missing."""
+    host = url.host.replace("%25", "%", 1)  # In a URL, the "%" before an IPv6 zone is escaped.
     try:
-        return split_host_port(url.host)
+        return split_host_port(host)
     except ValueError:
-        return url.host.strip("[]"), ""
+        return host.strip("[]"), ""
 
 
 def _dial(family: int, address: tuple[Any, ...] | str, shown: str, limits: Limits) -> socket.socket:

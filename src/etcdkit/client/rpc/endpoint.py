@@ -31,6 +31,8 @@ class Endpoint:
         self.network = "unix" if scheme in ("unix", "unixs") else "tcp"
         self.shown = rest if self.network == "unix" else rest.partition("/")[0]
         self.address = "unix:" + rest if self.network == "unix" else self.shown
+        if scheme and self.address.startswith("["):  # In a URL, the "%" before an IPv6 zone is escaped.
+            self.address = self.address.replace("%25", "%", 1)
 
     def uses_tls(self, configured: bool) -> bool:
         return self.tls == TLS_ALWAYS or (self.tls == TLS_IF_CONFIGURED and configured)

@@ -46,6 +46,8 @@ def test_only_transactions_without_writes_are_repeatable() -> None:
         ("h:1", "h:1", True, False),
         ("http://h:1", "h:1", False, False),
         ("https://h:1/", "h:1", True, True),
+        ("http://[fe80::1%25lo]:1", "[fe80::1%lo]:1", False, False),
+        ("[fe80::1%25]:1", "[fe80::1%25]:1", True, False),
         ("unix:///s", "unix:/s", False, False),
         ("unixs:///s", "unix:/s", True, True),
     ],
