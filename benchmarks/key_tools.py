@@ -3,7 +3,8 @@
     python -m benchmarks.key_tools [--keys 500000] [--rounds 3]
 
 The keys have values of 1,000 bytes, and lie in 20 folders. Both a member of ours and one of upstream import them.
-Upstream's `get` reads from each, and the faster one sets the target. The exit code is 1 if a target is missed.
+Upstream's `get` reads from each, and the faster one sets the target. `key_shapes` adds other shapes of keys.
+The exit code is 1 if a target is missed.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from benchmarks.key_shapes import measure_shapes
 from benchmarks.member import Contender, Member, running_member
 from benchmarks.process import BenchError, clean_environment
 from etcdkit.client.keys.export_file import export_line, read_export
@@ -94,7 +96,7 @@ def check_results(listing: Path, export: Path, keys: int) -> None:
             raise BenchError("the export differs from what was imported")
 
 
-def report(costs: dict[str, list[CommandCost]]) -> bool:
+def report(costs: dict[str, list[CommandCost]], shapes: list[tuple[str, float, float]]) -> bool:
     """Print the medians; return whether all targets are met."""
     medians = {name: CommandCost(*map(statistics.median, zip(*runs, strict=True))) for name, runs in costs.items()}
     print(" " * 24, *(f"{title:>12}" for title in ("seconds", "CPU", "member's CPU", "peak MiB")))
@@ -105,6 +107,7 @@ def report(costs: dict[str, list[CommandCost]]) -> bool:
         ("ls, seconds", medians["ls"].seconds, LS_SECONDS_MAX),
         ("export and import, MiB", max(run.peak_mib for run in costs["export"] + costs["import"]), MEMORY_MIB_MAX),
         ("export / get", medians["export"].seconds / get_seconds, EXPORT_RATIO_MAX),
+        *shapes,
     )
     for name, figure, most in targets:
         print(f"{name}: {figure:.2f}, at most {most}: {'ok' if figure <= most else 'MISSED'}")
@@ -120,7 +123,8 @@ def main() -> int:
         parser.error(f"it needs at least {FOLDERS} keys and one round")
     try:
         with tempfile.TemporaryDirectory(prefix="etcdkit-bench-") as folder:
-            return 0 if report(measure(Path(folder), options.keys, options.rounds)) else 1
+            costs = measure(Path(folder), options.keys, options.rounds)
+            return 0 if report(costs, measure_shapes(Path(folder, "shapes"))) else 1
     except BenchError as error:
         print(error, file=sys.stderr)
         return 2

@@ -3,17 +3,17 @@
 etcd limits a response only by its number of keys. So the sizes in each page set the limit of the next one, and a page
 that is refused for its size, or does not arrive in time, is read again in smaller ones.
 
-A read with a limit still counts all keys up to the end of its range, so pages over one long range would take quadratic
-time. While a range has many keys, the reader therefore first finishes a prefix that is one byte longer:
-
-    /pods/  >  /pods/a  >  /pods/ab  >  the rest of /pods/a  >  /pods/ac  > ... >  the rest of /pods/
+No request tells the size of a value in advance, and a member builds a whole page before the client can refuse it. So
+small values justify long pages only in their own folder: the next folder may have large ones.
 """
 
 from __future__ import annotations
 
+from os.path import commonprefix
 from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, Compacted, EtcdError
+from etcdkit.client.keys.ranges import RangeEnds, is_before
 from etcdkit.client.keys.reader import Item, KeyReader, is_too_large
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
 from etcdkit.pb import kv_pb2
@@ -22,10 +22,13 @@ from etcdkit.pb import rpc_pb2 as rpc
 PAGE_BYTES: Final = 2 * 1024 * 1024
 PAGE_BYTES_MIN: Final = 32 * 1024  # on a slow link
 PAGE_KEYS_FIRST: Final = 2
-# Where large values follow small ones, a member loads so many of them for one response.
 PAGE_KEYS_MAX: Final = 256
+# Where the sizes are unknown. So many values of the largest default size, 1.5 MiB, fit a memory budget of 128 MiB.
+PAGE_KEYS_UNKNOWN: Final = 64
 # To count so many keys costs a member about as much as to read a page.
-RANGE_KEYS_MAX: Final = 4096
+RANGE_KEYS_MAX: Final = 2048
+# A range of that size is split into at most so many parts. Keys are spread unevenly, so some of them are empty.
+PARTS_PER_RANGE: Final = 4
 
 
 class PrefixReader(KeyReader[Item]):
@@ -36,15 +39,17 @@ class PrefixReader(KeyReader[Item]):
     def __init__(self, prefix: bytes, *, revision: int = 0, start: bytes = b"") -> None:
         self.revision = revision
         self.start = start or prefix or ZERO_BYTE
-        self._prefix = prefix
-        self._narrowed = prefix  # Invariant: it begins with `_prefix`.
+        self._ends = RangeEnds(prefix)
         self._limit = PAGE_KEYS_FIRST
         self._page_bytes = PAGE_BYTES
 
     def request(self) -> rpc.RangeRequest:
-        end = prefix_end(self._narrowed)
         return range_request(
-            self.start, range_end=end, limit=self._limit, revision=self.revision, keys_only=self.keys_only
+            self.start,
+            range_end=self._ends.current,
+            limit=self._limit,
+            revision=self.revision,
+            keys_only=self.keys_only,
         )
 
     def recover(self, error: EtcdError) -> None:
@@ -57,30 +62,28 @@ class PrefixReader(KeyReader[Item]):
             self._page_bytes = max(self._page_bytes // 4, PAGE_BYTES_MIN)
         self._limit = 1
 
-    def _advance(self, answer: rpc.RangeResponse, following: bytes, used: int) -> None:
-        """Go on at `following`, after a page of which `used` keys were needed. ZERO_BYTE is the end of all keys."""
+    def _advance(self, answer: rpc.RangeResponse, names: list[bytes], following: bytes, wanted: int) -> None:
+        """After a page with these `names`, go on at `following`, with a page of `wanted` keys if they fit.
+
+        ZERO_BYTE is the end of all keys.
+        """
         self.revision = self.revision or answer.header.revision
         self._note_progress(answer)
         if answer.kvs:
             fitting = self._page_bytes * len(answer.kvs) // answer.ByteSize()
             # A page that the end of its range has cut short is no reason for smaller ones.
-            wanted = 2 * used if answer.more else self._limit
-            self._limit = max(1, min(fitting, wanted, PAGE_KEYS_MAX))
-        if answer.more and answer.count > RANGE_KEYS_MAX and answer.kvs[-1].key.startswith(self._narrowed):
-            self._narrowed = answer.kvs[-1].key[: len(self._narrowed) + 1]
+            self._limit = max(1, min(fitting, wanted if answer.more else self._limit, PAGE_KEYS_MAX))
         self.start = following
-        if not answer.more and not (answer.kvs and self._has_left_range()):
-            self.start = prefix_end(self._narrowed)
-        while self._has_left_range() and self._narrowed != self._prefix:
-            self._narrowed = self._narrowed[:-1]
-        self.is_done = self._has_left_range()
-
-    def _has_left_range(self) -> bool:
-        return self.start == ZERO_BYTE or ZERO_BYTE != prefix_end(self._narrowed) <= self.start
+        if not answer.more and (not answer.kvs or is_before(following, self._ends.current)):
+            self.start = self._ends.current
+        if answer.more and answer.count > RANGE_KEYS_MAX:
+            self._ends.split(names, PARTS_PER_RANGE * answer.count // RANGE_KEYS_MAX)
+        self._ends.move_to(self.start)
+        self.is_done = not is_before(self.start, self._ends.current)
 
     def _note_progress(self, answer: rpc.RangeResponse) -> None:
         self.total = self.total or answer.count
-        if self._narrowed == self._prefix:
+        if not self._ends.is_split:
             self.done = self.total - answer.count  # with the keys that were skipped
         self.done += len(answer.kvs)
 
@@ -88,7 +91,27 @@ class PrefixReader(KeyReader[Item]):
 class ValueReader(PrefixReader[kv_pb2.KeyValue]):
     """All keys with their values."""
 
+    _folder = b""  # the innermost one with all keys of the last page
+    _folder_keys = 0  # of the pages in a row that had this folder
+
     def take(self, answer: rpc.RangeResponse) -> list[kv_pb2.KeyValue]:
         pairs = list(answer.kvs)
-        self._advance(answer, pairs[-1].key + ZERO_BYTE if pairs else self.start, len(pairs))
+        keys = [pair.key for pair in pairs]
+        self._advance(answer, keys, keys[-1] + ZERO_BYTE if keys else self.start, 2 * len(keys))
+        if answer.more:
+            self._note_folder(keys)
+        self._limit_to_folder()
         return pairs
+
+    def _note_folder(self, keys: list[bytes]) -> None:
+        shared = commonprefix(keys)
+        folder = shared[: shared.rfind(b"/") + 1]
+        if folder != self._folder:
+            self._folder, self._folder_keys = folder, 0
+        self._folder_keys += len(keys)
+
+    def _limit_to_folder(self) -> None:
+        known_keys = self._folder_keys if self.start.startswith(self._folder) else 0
+        self._limit = min(self._limit, max(known_keys // 2, PAGE_KEYS_UNKNOWN))
+        if self._limit > PAGE_KEYS_UNKNOWN:
+            self._ends.cut(prefix_end(self._folder))
