@@ -36,7 +36,7 @@ class ClusterRefused(AdminError):
 
 def reason_of(error: OSError) -> str:
     """Return the system's text in Go's spelling."""
-    return (error.strerror or "").lower()
+    return (error.strerror or str(error)).lower()
 
 
 @contextmanager

@@ -1,7 +1,9 @@
 """The clients' children, history and ttl, and the export and import of `etcdkit.admin`."""
 
 import asyncio
+import gzip
 import io
+import lzma
 from concurrent.futures import ThreadPoolExecutor
 from socket import socketpair
 
@@ -12,6 +14,7 @@ from hypothesis import strategies as st
 from etcdkit import Client, Compacted, OutcomeUnknown, RequestTooLarge, admin
 from etcdkit.admin.keys import bulk, importing
 from etcdkit.client.core.failure import timeout_error
+from etcdkit.client.keys import folders
 from etcdkit.client.keys import prefix as paging
 from etcdkit.client.rpc import method
 from tests.client_halves import HALVES, block, done, listed
@@ -61,6 +64,7 @@ def plain_listing(keys, prefix, separator):
 )
 def test_children_equal_a_plain_listing(client, monkeypatch, pairs, prefix, separator, range_keys):
     monkeypatch.setattr(paging, "RANGE_KEYS_MAX", range_keys)
+    monkeypatch.setattr(folders, "PAGE_NAMES_MIN", 2)
     client.delete_prefix("")
     fill(client, pairs)
     assert list(client.children(prefix, separator=separator)) == plain_listing(pairs, prefix, separator)
@@ -71,6 +75,7 @@ def test_children_equal_a_plain_listing(client, monkeypatch, pairs, prefix, sepa
 def test_an_import_restores_its_export(client, monkeypatch, pairs, prefix, page_keys, overwrite):
     monkeypatch.setattr(paging, "RANGE_KEYS_MAX", 2)
     monkeypatch.setattr(paging, "PAGE_KEYS_MAX", page_keys)
+    monkeypatch.setattr(paging, "PAGE_KEYS_UNKNOWN", 1)
     client.delete_prefix("")
     fill(client, pairs)
     wanted = content(client, prefix)
@@ -194,6 +199,15 @@ def test_the_work_of_the_member_is_not_quadratic(client, monkeypatch):
     after_each_call(monkeypatch, bulk.BulkClient, lambda _, answer: counts.append(answer.count))
     assert admin.export_keys(client, io.BytesIO(), "/a/").keys == 1000
     assert sum(counts) < 20_000, "pages over the whole range count 63,000 keys"
+
+
+@pytest.mark.parametrize("codec", [gzip, lzma])
+@pytest.mark.parametrize("kept", [slice(3), slice(-20), slice(1, None)], ids=["head", "cut", "corrupt"])
+def test_a_broken_compressed_file_imports_nothing(client, codec, kept):
+    file = codec.open(io.BytesIO(codec.compress(file_of(numbered(1000)))[kept]))
+    with pytest.raises(admin.AdminError, match="^read .*: .*(ended before|not a gzip|not supported)"):
+        admin.import_keys(client, file)
+    assert not content(client)
 
 
 def test_a_second_run_finishes_an_interrupted_import(client, monkeypatch):

@@ -29,6 +29,17 @@ def test_ls(client, ctl):
     assert json.loads(ctl("ls", "-w=json").out) == {"entries": entries, "revision": revision}
 
 
+def test_only_folders_end_with_the_separator(client, ctl):
+    fill(client, dict.fromkeys([b"/a/", b"/a//", b"/a/b/"], b""))
+    assert ctl("ls", "/a/").out.split() == ["/a\\x2f", "/a/\\x2f", "/a/b/"]
+
+
+@pytest.mark.parametrize("command", ["ls", "export"])
+def test_the_prefix_flag_is_accepted(client, ctl, command):
+    fill(client, {b"/a/1": b"", b"/b/1": b""})
+    assert ctl(command, "--prefix", "/a/") == ctl(command, "/a/", "--prefix") == ctl(command, "/a/")
+
+
 def test_history(client, ctl):
     assert ctl("history", "k").out.startswith("The key does not exist.")
     first, second = client.put("k", "1"), client.put("k", "2\x1b")

@@ -14,13 +14,16 @@ EXPORT_DETAILS: Final = """Prints one line of JSON for each key, all as of one r
 
 $ etcdctl export <prefix> --rev <revision before the deletion> | etcdctl import"""
 
+# Users type it from their habit with `get` and `del`.
+PREFIX_FLAG: Final = CommandFlag("prefix", BOOL, "false", "has no effect: the argument is always a prefix")
+
 KEY_COMMANDS: Final = (
     Command(
         "ls",
         "[options] [prefix]",
         "Lists the keys and folders right below a prefix",
         details="A folder ends with the separator, and stands for all keys that begin with its name.",
-        flags=(CommandFlag("separator", STRING, "/", "what ends the name of a folder"),),
+        flags=(PREFIX_FLAG, CommandFlag("separator", STRING, "/", "what ends the name of a folder")),
         module="ls",
         is_addition=True,
     ),
@@ -37,7 +40,7 @@ KEY_COMMANDS: Final = (
         "[options] [prefix]",
         "Prints the keys below a prefix as a file for import",
         details=EXPORT_DETAILS,
-        flags=(CommandFlag("rev", INT, "0", "read as of this revision (0: now)"),),
+        flags=(PREFIX_FLAG, CommandFlag("rev", INT, "0", "read as of this revision (0: now)")),
         module="export_keys",
         is_addition=True,
     ),

@@ -55,7 +55,10 @@ def error_line(text: str) -> bytes:
 
 
 def read_export(file: BinaryIO, namespace: bytes = b"") -> Iterator[ExportedKey]:
-    """Yield the keys of a file or a pipe, also after an editor or a shell has saved it. Raise InvalidLine."""
+    """Yield the keys of a file or a pipe, also after an editor or a shell has saved it. Raise InvalidLine.
+
+    Raise OSError if the file cannot be read.
+    """
     source = _PeekedFile(file)
     with io.TextIOWrapper(io.BufferedReader(source), detect_encoding(source.head), errors="replace") as lines:
         line = 0
@@ -98,7 +101,7 @@ class _PeekedFile(io.RawIOBase):
     def __init__(self, file: BinaryIO) -> None:
         self._file = file
         self.head = b""
-        while len(self.head) < _MARK_BYTES_MAX and (byte := file.read(1)):
+        while len(self.head) < _MARK_BYTES_MAX and (byte := self._read(1)):
             self.head += byte
 
     def readable(self) -> bool:
@@ -106,7 +109,15 @@ class _PeekedFile(io.RawIOBase):
 
     def readinto(self, buffer: WriteableBuffer, /) -> int:
         room = memoryview(buffer)
-        data = self.head[: len(room)] or self._file.read(len(room))
+        data = self.head[: len(room)] or self._read(len(room))
         self.head = self.head[len(data) :]
         room[: len(data)] = data
         return len(data)
+
+    def _read(self, size: int) -> bytes:
+        try:
+            return self._file.read(size)
+        except OSError:
+            raise
+        except Exception as error:  # For a cut or corrupt file, gzip, lzma and zipfile each have their own errors.
+            raise OSError(str(error)) from error

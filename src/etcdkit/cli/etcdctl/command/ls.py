@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 
-from etcdkit.base.go_text import to_bytes
+from etcdkit.base.go_text import hex_bytes, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl import bulk
 from etcdkit.cli.etcdctl.session import Session
@@ -23,9 +23,16 @@ def run(session: Session) -> None:
     if session.format == "json":
         bulk.print_json("entries", parts, _json_entry, lambda: {"revision": reader.revision})
     else:
-        bulk.print_lines(parts, lambda entry: bulk.show_bytes(session, entry.name))
+        bulk.print_lines(parts, lambda entry: _show_entry(session, entry, separator))
     if not reader.done:
         session.print_error("No v3 keys found. For v2 keys, 'ls' is a command of API 2: ETCDCTL_API=2 etcdctl ls\n")
+
+
+def _show_entry(session: Session, entry: ListedName, separator: bytes) -> bytes:
+    """Only a folder ends with the separator. Otherwise a script that descends would list the key `/a/` for ever."""
+    if entry.is_folder or not entry.name.endswith(separator):
+        return bulk.show_bytes(session, entry.name)
+    return bulk.show_bytes(session, entry.name.removesuffix(separator)) + hex_bytes(separator)
 
 
 def _json_entry(entry: ListedName) -> bytes:
