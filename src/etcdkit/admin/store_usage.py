@@ -8,7 +8,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdkit.admin.access import ClientAccess, ClusterAccess
-from etcdkit.admin.errors import request_errors
+from etcdkit.admin.errors import AdminError
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.usage.scan import UsageScan
@@ -30,7 +32,9 @@ async def measure(access: ClusterAccess, tally: UsageTally, show: Callable[[str]
     """The time limit is for each read, not for all of them together. `show` gets the progress. Raise AdminError."""
     async with access.make_async_client(access.endpoints, is_quiet=True) as client:
         scan = UsageScan(partial(client.call, method.KV_RANGE), tally)
-        with request_errors():
+        try:
             async for _ in scan.run():
                 show(f"read {scan.done} of {scan.total} keys")
+        except EtcdError as error:
+            raise AdminError(str(explain(error))) from error
     return tally.report(scan.revision)

@@ -7,15 +7,21 @@
 from __future__ import annotations
 
 import time
+from typing import Final
 
 from etcdkit.admin.rolling_defrag import defragment as defragment_rolling
 from etcdkit.admin.rolling_defrag import parse_min_free
 from etcdkit.base.duration import format_nanoseconds
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
 from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.member import chosen_endpoints
 from etcdkit.cli.etcdctl.session import Session
+
+TIMEOUT_NOTE: Final = """\
+A member that has begun to defragment goes on after this timeout; `endpoint status` shows its new size when it is done.
+To wait for it, raise --command-timeout.
+"""
 
 
 def run(session: Session) -> None:
@@ -42,6 +48,8 @@ def run(session: Session) -> None:
         except EtcdError as error:
             took = _took_text(session, started, ".")
             session.print_error(f"Failed to defragment etcd member[{endpoint}]{took} ({error})\n")
+            if error.code == DEADLINE_EXCEEDED and not error.is_unsent:
+                session.print_error(TIMEOUT_NOTE)
             failures += 1
         else:
             print(f"Finished defragmenting etcd member[{endpoint}]{_took_text(session, started)}")

@@ -2,25 +2,44 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import SPACES, GoError, join_escapes, parse_uint
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.get import is_serializable
 from etcdkit.cli.etcdctl.session import Session
-from etcdkit.pb.rpc_pb2 import MemberListResponse
+from etcdkit.pb.rpc_pb2 import MemberAddResponse, MemberListResponse
+
+NO_QUORUM_WARNING: Final = """\
+Warning: the cluster has no quorum until the new member starts: it now needs {quorum} of {voters} voters.
+If the new member cannot start, restart one running member once with --force-new-cluster, which removes all others.
+To avoid this outage, use `member add --learner`, and then `member promote`.
+"""
 
 
 def run_add(session: Session) -> None:
     if not session.words:
         raise Exit(BAD_ARGS, "member name not provided")
     if len(session.words) > 1:
-        raise Exit(BAD_ARGS, "too many arguments")
+        hints = [f", did you mean --peer-urls={word}" for word in session.words if word.lower().startswith("http")]
+        raise Exit(BAD_ARGS, "too many arguments" + "".join(hints))
     urls = _peer_urls(session)
     learner = session.flags.boolean("learner")
     client = session.client()
     _check_urls(urls)
     answer = client.cluster.member_add(urls, is_learner=learner)
     session.printer().member_add(session.words[0], ",".join(urls), answer)
+    if not learner:
+        _warn_of_lost_quorum(session, answer)
+
+
+def _warn_of_lost_quorum(session: Session, answer: MemberAddResponse) -> None:
+    """A member gets its name when it first starts. One that has started is assumed to run."""
+    voters = [member for member in answer.members if not member.isLearner]
+    started, quorum = sum(bool(member.name) for member in voters), len(voters) // 2 + 1
+    if started < quorum:
+        session.print_error(NO_QUORUM_WARNING.format(quorum=quorum, voters=len(voters)))
 
 
 def run_remove(session: Session) -> None:

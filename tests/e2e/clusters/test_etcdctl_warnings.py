@@ -1,0 +1,60 @@
+"""etcdctl says what a change of members costs, and what a timeout leaves behind."""
+
+import socket
+
+import pytest
+
+from etcdkit import Client, admin
+from etcdkit.cli.common.exits import Exit
+from etcdkit.cli.etcdctl.main import run
+from etcdkit.client.core.failure import timeout_error
+from etcdkit.client.rpc.client import RpcClient
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
+from tests.reference import free_port
+from tests.reference_cluster import start_reference_cluster
+
+
+@pytest.fixture
+def start(tmp_path):
+    def start(size, *flags):
+        return start_reference_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=flags)
+
+    return start
+
+
+@pytest.mark.parametrize(("size", "flags", "warns"), [(1, [], True), (1, ["--learner"], False), (2, [], False)])
+def test_member_add_warns_if_the_quorum_needs_the_new_member(start, capsys, size, flags, warns):
+    with start(size, "--strict-reconfig-check=false") as cluster:
+        words = ["member", "add", "new", f"--peer-urls=http://127.0.0.1:{free_port()}", *flags]
+        assert run([f"--endpoints={cluster.endpoints}", f"--command-timeout={PATIENCE_SECONDS}s", *words]) == 0
+    output, errors = capsys.readouterr()
+    assert "ETCD_NAME" in output and "quorum" not in output
+    assert ("no quorum" in errors and "--learner" in errors) if warns else not errors
+
+
+def test_member_add_suggests_the_flag_for_a_url(tmp_path):
+    with pytest.raises(Exit, match="too many arguments, did you mean --peer-urls=HTTP://a:1$"):
+        run([f"--endpoints=unix://{tmp_path}/nothing", "member", "add", "new", "HTTP://a:1"])
+
+
+def test_a_defragmentation_may_go_on_only_if_it_was_sent(tmp_path, capsys, monkeypatch):
+    def defragment():
+        with pytest.raises(Exit):
+            run([f"--endpoints=unix://{tmp_path}/nothing", "--command-timeout=200ms", "defrag"])
+        return capsys.readouterr().err
+
+    def answer_too_late(*arguments):
+        raise timeout_error()
+
+    assert "goes on" not in defragment()
+    monkeypatch.setattr(RpcClient, "_attempt", answer_too_late)
+    assert "goes on after this timeout" in defragment()
+
+
+def test_usage_names_why_it_has_timed_out():
+    with socket.socket() as port:
+        port.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{port.getsockname()[1]}"
+        with pytest.raises(admin.AdminError, match=address):
+            admin.usage(Client(address, timeout=0.2))
