@@ -3,6 +3,7 @@
 import socket
 import subprocess
 from contextlib import ExitStack
+from types import SimpleNamespace
 
 import pytest
 
@@ -120,3 +121,25 @@ def test_snapshot_save_waits_for_its_member_only_as_long_as_it_is_told(tmp_path,
 
     assert done.returncode == 5 and b"deadline exceeded" in done.stderr
     assert list(tmp_path.iterdir()) == []
+
+
+def test_snapshot_save_says_why_it_waits_and_goes_on(tmp_path):
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, ExitStack() as stack:
+        (member,) = cluster.members
+        member.stop()
+        save = start(stack, member, "snapshot", "save", tmp_path / "copy.db")
+        wait_line(save.stderr, f"snapshot save is interrupted (connection refused: {member.endpoint})".encode())
+        member.start()
+        wait_line(save.stderr, b"snapshot save has resumed")
+        assert save.wait(PATIENCE_SECONDS) == 0
+
+
+@pytest.mark.parametrize(("scheme", "cause"), [("http", b"write https://"), ("https", b"unknown authority")])
+def test_commands_name_a_wrong_scheme_and_a_missing_certificate(tmp_path, scheme, cause):
+    binaries = [ours_binary("etcd")]
+    with start_reference_cluster(tmp_path, 1, binaries=binaries, tls=True) as cluster, ExitStack() as stack:
+        member = SimpleNamespace(endpoint=f"{scheme}://{cluster.members[0].endpoint.rpartition('/')[2]}")
+        # One for each kind of client: without a time limit, asynchronous, with a time limit, and for many keys.
+        commands = f"snapshot save {tmp_path}/copy.db", "lock name", "lease timetolive 1", "ls --command-timeout=1h"
+        for process in [start(stack, member, *command.split()) for command in commands]:
+            assert any(b" is interrupted (" in line and cause in line for line in process.stderr)

@@ -116,7 +116,7 @@ def run(words: list[str]) -> int:
         _print_usage(found.path)
         return OK
     try:
-        command.run(Session(flags, read_environment()))
+        command.run(Session(flags, read_environment(), " ".join(each.name for each in found.path[1:])))
     except EtcdError as error:
         raise Exit(ERROR, str(error)) from None
     return OK

@@ -12,34 +12,56 @@ from etcdkit.client.core.failure import Failure, classify, status_text
 
 # A failover or a quick restart is not worth a line.
 QUIET_SECONDS: Final = 3.0
+# A command with a time limit names the cause when it ends. So it is quiet for longer than the default limit of 5 s.
+LIMITED_QUIET_SECONDS: Final = 6.0
+REPEAT_SECONDS: Final = 60.0
 # For one outage. A proxy may put a new port or time into each of its errors.
 REASONS_MAX: Final = 20
+# A port with TLS closes a plain connection without a word. So does a load balancer that has no member left.
+_CLOSED_REASONS: Final = ("no etcd answers", "EOF", "connection reset")
+_SCHEME_HINT: Final = "; if it uses TLS, write https://"
 
 
 class OutageNotice:
-    """Names each reason once in an outage. `note` is for a client's `on_attempt`."""
+    """Names each new reason of an outage, and repeats the last one once a minute. `note` is a client's `on_attempt`.
 
-    def __init__(self, activity: str, clock: Callable[[], float] = monotonic) -> None:
+    Without `has_time_limit`, a cluster that has never answered is reported after `dial_seconds`.
+    """
+
+    def __init__(
+        self, activity: str, dial_seconds: float, *, has_time_limit: bool, clock: Callable[[], float] = monotonic
+    ) -> None:
         self._activity = activity
+        self._has_time_limit = has_time_limit
         self._clock = clock
-        self._began_at: float | None = None
+        self._quiet_until = None if has_time_limit else clock() + dial_seconds
+        self._has_answered = False
+        self._printed_at = 0.0
         self._reasons: set[str] = set()
 
     def note(self, error: EtcdError | None) -> None:
         if error is None:
             self._end()
             return
-        if self._began_at is None:
-            self._began_at = self._clock()
+        now = self._clock()
+        if self._quiet_until is None:
+            self._quiet_until = now + (LIMITED_QUIET_SECONDS if self._has_time_limit else QUIET_SECONDS)
         # A member has waited for a leader before it ends a stream.
-        is_due = classify(error) is Failure.NO_LEADER or self._clock() >= self._began_at + QUIET_SECONDS
+        has_waited = classify(error) is Failure.NO_LEADER and not self._has_time_limit
+        if now < self._quiet_until and not has_waited:
+            return
         reason = error.reason or status_text(error.text)
-        if is_due and reason not in self._reasons and len(self._reasons) < REASONS_MAX:
+        if reason not in self._reasons and len(self._reasons) < REASONS_MAX:
             self._reasons.add(reason)
-            print_error(f"{self._activity} is interrupted ({reason}); retrying\n")
+        elif now < self._printed_at + REPEAT_SECONDS:
+            return
+        self._printed_at = now
+        hint = _SCHEME_HINT if not self._has_answered and reason.startswith(_CLOSED_REASONS) else ""
+        print_error(f"{self._activity} is interrupted ({reason}{hint}); retrying\n")
 
     def _end(self) -> None:
         if self._reasons:
             print_error(f"{self._activity} has resumed\n")
         self._reasons.clear()
-        self._began_at = None
+        self._has_answered = True
+        self._quiet_until = None

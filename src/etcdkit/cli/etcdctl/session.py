@@ -46,9 +46,11 @@ class Session(CommandSession):
 
     program = "etcdctl"
 
-    def __init__(self, flags: ParsedFlags, environment: Mapping[str, str]) -> None:
+    def __init__(self, flags: ParsedFlags, environment: Mapping[str, str], activity: str = "etcdctl") -> None:
         super().__init__(flags, read_behavior(environment))
         self.environment = environment
+        self.activity = activity  # the command's name, for notices of an outage
+        self.is_endless = False  # It waits for its cluster without a time limit. Set before a client is made.
         # Variables with the same prefix that the command reads itself.
         self.own_variables: tuple[str, ...] = ()
         self._settled = False
@@ -101,7 +103,7 @@ class Session(CommandSession):
     def renewed(self) -> Session:
         """Return a session that asks DNS again, as a new command would."""
         self.settle()
-        session = Session(self.flags, self.environment)
+        session = Session(self.flags, self.environment, self.activity)
         session._settled = True
         session._ssl_contexts = self._ssl_contexts  # They reload their files, and keep the last good ones.
         return session
@@ -150,9 +152,11 @@ class Session(CommandSession):
         """Return a client that logs no failures, for a command that expects some. --max-recv-bytes wins if given."""
         from etcdkit.client.rpc.client import RpcClient
 
-        return self._make_client(
+        client = self._make_client(
             RpcClient, self.endpoints, *self._credentials(), is_quiet=True, response_bytes_max=response_bytes_max
         )
+        self.report_outages(client, self.activity)
+        return client
 
     def make_async_client(self, endpoints: list[str] | None = None, *, is_quiet: bool = False) -> AsyncRpcClient:
         """Return a client for many calls at once; it authenticates at its first call. A quiet one logs no failures."""
@@ -164,6 +168,7 @@ class Session(CommandSession):
         """Return a client for commands that wait for several things at once. Its calls have no time limit."""
         from etcdkit.client.rpc.aio import AsyncRpcClient
 
+        self.is_endless = True
         user, password = self._credentials()
         client = self._make_client(AsyncRpcClient, self.endpoints, user, password, has_time_limit=False)
         try:
@@ -173,6 +178,12 @@ class Session(CommandSession):
             await client.close()
             raise Exit(BAD_CONNECTION, str(error)) from None
         return client
+
+    def report_outages(self, client: RpcClient | AsyncRpcClient, activity: str) -> None:
+        """Let the client say on standard error why it waits. All but quiet clients do so from the start."""
+        from etcdkit.cli.etcdctl.outage import OutageNotice
+
+        client.on_attempt = OutageNotice(activity, self.dial_seconds, has_time_limit=not self.is_endless).note
 
     def ssl_context(self, side: str = "") -> ssl.SSLContext | None:
         """Return the TLS settings of the flags whose names begin with `side`, or None without TLS."""
@@ -221,7 +232,7 @@ class Session(CommandSession):
         first = endpoints[0] if endpoints else ""
         response_bytes_max = max(self.flags.integer("max-recv-bytes"), 0) or response_bytes_max
         try:
-            return kind(
+            client = kind(
                 endpoints,
                 # As upstream, a command uses any connection that is ready within its own timeout.
                 dial_timeout=max(self.dial_seconds, self.command_seconds),
@@ -238,6 +249,9 @@ class Session(CommandSession):
             )
         except (EtcdError, ValueError) as error:
             raise Exit(BAD_CONNECTION, str(error)) from None
+        if not is_quiet:
+            self.report_outages(client, self.activity)
+        return client
 
     @property
     def _server_name(self) -> str:

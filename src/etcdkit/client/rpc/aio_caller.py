@@ -205,6 +205,7 @@ class AsyncCaller:
                     stream.finish_writing()
                 while (message := await stream.read()) is not None:
                     has_begun = True
+                    self.on_attempt(None)
                     yield message
                 return
             except EtcdError as error:

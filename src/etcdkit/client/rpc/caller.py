@@ -198,6 +198,7 @@ class Caller:
                     stream.finish_writing()
                 while (message := stream.read()) is not None:
                     has_begun = True
+                    self.on_attempt(None)
                     yield message
                 return
             except EtcdError as error:

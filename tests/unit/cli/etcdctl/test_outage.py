@@ -1,13 +1,15 @@
 """When a command says that it cannot reach its cluster."""
 
-from etcdkit.base.errors import UNAVAILABLE, EtcdError
+import pytest
+
+from etcdkit.base.errors import UNAVAILABLE, EtcdError, NoLeader
 from etcdkit.cli.etcdctl.outage import REASONS_MAX, OutageNotice
 
 
-def printed(capsys, attempts):
+def printed(capsys, attempts, dial_seconds=3, has_time_limit=False):
     """`attempts`: by their time, the text of each failure, or None for an answer."""
     now = 0
-    notice = OutageNotice("watch", lambda: now)
+    notice = OutageNotice("watch", dial_seconds, has_time_limit=has_time_limit, clock=lambda: now)
     for now in attempts:
         notice.note(attempts[now] and EtcdError(attempts[now], UNAVAILABLE))
     return capsys.readouterr().err.splitlines()
@@ -25,4 +27,25 @@ def test_each_reason_is_named_once_in_each_outage(capsys):
 
 
 def test_reasons_that_never_repeat_do_not_fill_the_log(capsys):
-    assert len(printed(capsys, {n: f"port {n}" for n in range(100)})) == REASONS_MAX
+    assert len(printed(capsys, {n: f"port {n}" for n in range(60)})) == REASONS_MAX
+
+
+@pytest.mark.parametrize("dial_seconds", [0.5, 2, 30])
+def test_a_cluster_that_never_answers_is_named_after_the_dial_timeout(capsys, dial_seconds):
+    assert printed(capsys, {0: "refused", dial_seconds - 0.1: "refused"}, dial_seconds) == []
+    assert len(printed(capsys, {dial_seconds: "i/o timeout"}, dial_seconds)) == 1
+
+
+def test_the_reason_is_repeated_once_a_minute(capsys):
+    assert printed(capsys, dict.fromkeys(range(183), "refused")) == ["watch is interrupted (refused); retrying"] * 3
+
+
+@pytest.mark.parametrize("reason", ["refused", NoLeader.text])
+def test_a_command_with_a_time_limit_speaks_only_after_the_default_limit(capsys, reason):
+    assert printed(capsys, dict.fromkeys(range(100, 106), reason), has_time_limit=True) == []
+    assert len(printed(capsys, dict.fromkeys(range(100, 110), reason), has_time_limit=True)) == 1
+
+
+def test_the_scheme_is_suspected_only_before_the_first_answer(capsys):
+    first, _, later = printed(capsys, {3: "EOF: a:1", 4: None, 5: "EOF: a:1", 8: "EOF: a:1"})
+    assert "https://" in first and "https://" not in later

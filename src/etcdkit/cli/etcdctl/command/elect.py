@@ -13,7 +13,6 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.candidate import Candidate, session_lease
 from etcdkit.cli.etcdctl.interruption import Interrupted, Interruption
-from etcdkit.cli.etcdctl.outage import OutageNotice
 from etcdkit.client.rpc.queue import Queue
 
 if TYPE_CHECKING:
@@ -47,7 +46,6 @@ async def _campaign(session: Session, name: bytes, proposal: bytes) -> None:
 async def _listen(session: Session, name: bytes) -> None:
     # As in etcdctl, a listener has a lease, too, although it needs none.
     async with await session.new_async_client() as client, session_lease(client):
-        client.on_attempt = OutageNotice("elect").note
         try:
             async with Interruption().stops_block(), aclosing(Queue(client, name).observe()) as leaders:
                 async for leader in leaders:

@@ -10,7 +10,6 @@ from etcdkit.admin.mirror import MirrorJob
 from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
-from etcdkit.cli.etcdctl.outage import OutageNotice
 from etcdkit.cli.etcdctl.session import Session
 
 # How often the number of copied keys is printed.
@@ -23,10 +22,11 @@ def run(session: Session) -> None:
     prefix = to_bytes(session.flags.string("prefix"))
     new_prefix = choose_prefix(session.flags)
     session.settle()
+    session.is_endless = True
     destination = session.new_client(session.words, side="dest-")
-    destination.on_attempt = OutageNotice("writing to the destination").note
+    session.report_outages(destination, "writing to the destination")
     source = session.client()
-    source.on_attempt = OutageNotice("reading the source").note
+    session.report_outages(source, "reading the source")
     mirror = MirrorJob(
         source,
         destination,

@@ -20,7 +20,6 @@ from etcdkit.cli.etcdctl.command.watch_command import (
     parse_watch,
     print_watch,
 )
-from etcdkit.cli.etcdctl.outage import OutageNotice
 
 if TYPE_CHECKING:
     from etcdkit.cli.etcdctl.session import Session
@@ -28,6 +27,7 @@ if TYPE_CHECKING:
 
 def run(session: Session) -> None:
     session.own_variables = (KEY_VARIABLE, RANGE_END_VARIABLE)
+    session.is_endless = True
     if session.flags.boolean("interactive"):
         from etcdkit.cli.etcdctl.command.watch_interactive import run_interactive
 
@@ -35,9 +35,7 @@ def run(session: Session) -> None:
         return
     watch = parse_watch(session.flags, session.environment)
     try:
-        client = session.client()
-        client.on_attempt = OutageNotice("watch").note
-        for response in client.watch(watch.request):
+        for response in session.client().watch(watch.request):
             print_watch(session, response, watch.command)
     except EtcdError as error:
         session.print_error(f"watch was canceled ({error})\n")

@@ -25,7 +25,6 @@ from etcdkit.cli.etcdctl.command.watch_command import (
     parse_watch,
     print_watch,
 )
-from etcdkit.cli.etcdctl.outage import OutageNotice
 from etcdkit.cli.etcdctl.table import WATCH_FLAGS
 
 if TYPE_CHECKING:
@@ -44,7 +43,6 @@ def run_interactive(session: Session) -> None:
 
 async def _serve(session: Session) -> None:
     client = await session.new_async_client()
-    client.on_attempt = OutageNotice("watch").note
     watchers: list[AsyncWatcher] = []
     lines = _read_lines(asyncio.get_running_loop())
     try:
