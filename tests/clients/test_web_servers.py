@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import sys
+import sysconfig
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from functools import partial
@@ -17,8 +18,10 @@ import pytest
 
 from etcdkit.testing import factories
 from tests.clients.environments import python_environment
+from tests.clients.machine import find_program, need
 from tests.e2e.page_blocks import read_blocks
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import REPOSITORY
 
 REQUIREMENTS = ("celery==5.7.0", "fastapi==0.170.9", "flask==3.1.3", "gunicorn==27.0.1")
 tls_server = factories.etcd_server(tls=True, scope="module")
@@ -37,10 +40,10 @@ class Application:
                 code = block.text.replace("Client()", f"Client(timeout={PATIENCE_SECONDS})")
                 (folder / code.split()[1]).write_text(code.replace("ttl=10", "ttl=600"))
 
-    def start(self, command, *sockets):
+    def start(self, command, *sockets, program=(sys.executable, "-m")):
         with self.log.open("w") as log:
             options = {"stdout": log, "stderr": log, "pass_fds": [each.fileno() for each in sockets]}
-            words = [sys.executable, "-m", *command.split()]
+            words = [*program, *command.split()]
             self.process = subprocess.Popen(words, cwd=self.folder, start_new_session=True, **options)
 
     def wait(self, condition):
@@ -129,6 +132,35 @@ def test_flask_under_gunicorn(application, member, client, listener, worker, pre
     application.wait(all_workers_see_a_change)  # before any request
     check_restart(application, member, client, partial(post, listener))
     application.wait(lambda: order_together() == {"CHF"})
+
+
+@pytest.mark.parametrize("option", ["--lazy-apps", "--py-call-uwsgi-fork-hooks"])
+def test_flask_under_uwsgi(application, member, client, listener, monkeypatch, option):
+    program = need("uwsgi", partial(find_program, "uwsgi-core"))
+    libraries = program.parents[1] / "lib"
+    plugin = libraries / f"uwsgi/plugins/python{sysconfig.get_config_var('py_version_nodot')}_plugin.so"
+    if not plugin.exists():
+        pytest.skip("Debian's uWSGI is for another version of Python")
+    monkeypatch.setenv("LD_LIBRARY_PATH", os.pathsep.join(map(str, libraries.glob("*-linux-*"))))
+    ours = [str(REPOSITORY / "src"), sysconfig.get_path("platlib")]
+    monkeypatch.setenv("PYTHONPATH", os.pathsep.join([os.environ["PYTHONPATH"], *ours]))
+    (options,) = re.findall(
+        "`uwsgi --http-socket :8000 (.*) --lazy-apps`", (REPOSITORY / "docs/develop/web.md").read_text()
+    )
+    # The hang is a rare race. Its cause is certain: a worker that Python does not know as a process of its own.
+    with (application.folder / "shop.py").open("a") as file:
+        file.write("import os\nlogging.info('known')\n")
+        file.write("os.register_at_fork(after_in_child=lambda: logging.info('known'))\n")
+
+    def all_workers_are_known():
+        workers = set(application.logged(r"spawned uWSGI worker \d \(pid: (\d+)"))
+        return len(workers) == 2 and workers <= set(application.logged(r"\[(\d+)\] known"))
+
+    command = f"--plugin {plugin} --http-socket fd://{listener.fileno()} --need-app {options} {option}"
+    application.start(command, listener, program=[program])
+    application.wait(all_workers_are_known)
+    assert not application.logged("Exception ignored")
+    check_restart(application, member, client, partial(post, listener))
 
 
 def test_celery(application, member, client, tmp_path, monkeypatch):

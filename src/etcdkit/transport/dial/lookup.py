@@ -17,8 +17,15 @@ from typing import Any
 # The callers that wait for each job. By process as well: a forked one has none of its parent's threads.
 _waiting: dict[object, list[Callable[[Any], None]]] = {}
 _lock = _thread.allocate_lock()
+
+
+def _unlock_in_child() -> None:
+    if _lock.locked():  # uWSGI runs only this hook, and not the one that takes the lock
+        _lock.release()
+
+
 if hasattr(os, "register_at_fork"):  # not on Windows
-    os.register_at_fork(before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release)
+    os.register_at_fork(before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_unlock_in_child)
 
 
 def is_numeric_host(host: str) -> bool:
