@@ -9,6 +9,7 @@ import pytest
 from etcdkit.api.dashboard import folders
 from etcdkit.api.dashboard.folders import list_folder, search_keys
 from etcdkit.api.dashboard.member_calls import MemberCalls
+from etcdkit.client.keys.folders import PAGE_NAMES_MIN
 from tests.unit.api.dashboard.one_member import fields, with_member
 
 KEYS = (b"/a/1", b"/a/2/x", b"/a/2/y", b"/a/3", b"/b", b"//c", b"z", b"z/", b"z/1", b"\xff\xff/1")
@@ -74,9 +75,11 @@ def test_a_folder_costs_one_small_read(tmp_path: Path) -> None:
 
         calls.call = counted  # type: ignore[method-assign]
         assert len(await read_all(calls, 100)) == 3
-        assert len(reads) <= 4 and sum(reads) < 20
+        assert len(reads) <= 4 and max(reads) <= PAGE_NAMES_MIN
 
-    with_member(tmp_path, scenario, *(b"/%d/%03d" % (folder, key) for folder in range(3) for key in range(30)))
+    with_member(
+        tmp_path, scenario, *(b"/%d/%03d" % (folder, key) for folder in range(3) for key in range(3 * PAGE_NAMES_MIN))
+    )
 
 
 def test_search(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
