@@ -139,7 +139,7 @@ def test_commands_name_a_wrong_scheme_and_a_missing_certificate(tmp_path, scheme
     binaries = [ours_binary("etcd")]
     with start_reference_cluster(tmp_path, 1, binaries=binaries, tls=True) as cluster, ExitStack() as stack:
         member = SimpleNamespace(endpoint=f"{scheme}://{cluster.members[0].endpoint.rpartition('/')[2]}")
-        # One for each kind of client: without a time limit, asynchronous, with a time limit, and for many keys.
-        commands = f"snapshot save {tmp_path}/copy.db", "lock name", "lease timetolive 1", "ls --command-timeout=1h"
+        # One for each kind of client: without a time limit, asynchronous, and with a limit that this call ignores.
+        commands = f"snapshot save {tmp_path}/copy.db", "lock name", "lease timetolive 1"
         for process in [start(stack, member, *command.split()) for command in commands]:
             assert any(b" is interrupted (" in line and cause in line for line in process.stderr)

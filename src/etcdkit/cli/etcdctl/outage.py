@@ -12,8 +12,10 @@ from etcdkit.client.core.failure import Failure, classify, status_text
 
 # A failover or a quick restart is not worth a line.
 QUIET_SECONDS: Final = 3.0
-# A command with a time limit names the cause when it ends. So it is quiet for longer than the default limit of 5 s.
-LIMITED_QUIET_SECONDS: Final = 6.0
+# A command with a time limit names the cause when it ends. It speaks earlier only if the limit is longer than this.
+LIMITED_QUIET_SECONDS_MAX: Final = 30.0
+# Some of its calls have no limit. One that outlasts the limit by so long is such a call.
+OVERDUE_SECONDS: Final = 1.0
 REPEAT_SECONDS: Final = 60.0
 # For one outage. A proxy may put a new port or time into each of its errors.
 REASONS_MAX: Final = 20
@@ -25,16 +27,19 @@ _SCHEME_HINT: Final = "; if it uses TLS, write https://"
 class OutageNotice:
     """Names each new reason of an outage, and repeats the last one once a minute. `note` is a client's `on_attempt`.
 
-    Without `has_time_limit`, a cluster that has never answered is reported after `dial_seconds`.
+    Without `limit_seconds`, a cluster that has never answered is reported after `dial_seconds`.
     """
 
     def __init__(
-        self, activity: str, dial_seconds: float, *, has_time_limit: bool, clock: Callable[[], float] = monotonic
+        self, activity: str, dial_seconds: float, *, limit_seconds: float | None, clock: Callable[[], float] = monotonic
     ) -> None:
         self._activity = activity
-        self._has_time_limit = has_time_limit
+        self._has_time_limit = limit_seconds is not None
+        self._quiet_seconds = QUIET_SECONDS
+        if limit_seconds is not None:
+            self._quiet_seconds = min(limit_seconds + OVERDUE_SECONDS, LIMITED_QUIET_SECONDS_MAX)
         self._clock = clock
-        self._quiet_until = None if has_time_limit else clock() + dial_seconds
+        self._quiet_until = None if self._has_time_limit else clock() + dial_seconds
         self._has_answered = False
         self._printed_at = 0.0
         self._reasons: set[str] = set()
@@ -45,7 +50,7 @@ class OutageNotice:
             return
         now = self._clock()
         if self._quiet_until is None:
-            self._quiet_until = now + (LIMITED_QUIET_SECONDS if self._has_time_limit else QUIET_SECONDS)
+            self._quiet_until = now + self._quiet_seconds
         # A member has waited for a leader before it ends a stream.
         has_waited = classify(error) is Failure.NO_LEADER and not self._has_time_limit
         if now < self._quiet_until and not has_waited:

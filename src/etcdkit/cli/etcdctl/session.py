@@ -183,7 +183,8 @@ class Session(CommandSession):
         """Let the client say on standard error why it waits. All but quiet clients do so from the start."""
         from etcdkit.cli.etcdctl.outage import OutageNotice
 
-        client.on_attempt = OutageNotice(activity, self.dial_seconds, has_time_limit=not self.is_endless).note
+        limit_seconds = None if self.is_endless else self.command_seconds
+        client.on_attempt = OutageNotice(activity, self.dial_seconds, limit_seconds=limit_seconds).note
 
     def ssl_context(self, side: str = "") -> ssl.SSLContext | None:
         """Return the TLS settings of the flags whose names begin with `side`, or None without TLS."""

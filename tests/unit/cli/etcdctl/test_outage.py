@@ -6,10 +6,10 @@ from etcdkit.base.errors import UNAVAILABLE, EtcdError, NoLeader
 from etcdkit.cli.etcdctl.outage import REASONS_MAX, OutageNotice
 
 
-def printed(capsys, attempts, dial_seconds=3, has_time_limit=False):
+def printed(capsys, attempts, dial_seconds=3, limit_seconds=None):
     """`attempts`: by their time, the text of each failure, or None for an answer."""
     now = 0
-    notice = OutageNotice("watch", dial_seconds, has_time_limit=has_time_limit, clock=lambda: now)
+    notice = OutageNotice("watch", dial_seconds, limit_seconds=limit_seconds, clock=lambda: now)
     for now in attempts:
         notice.note(attempts[now] and EtcdError(attempts[now], UNAVAILABLE))
     return capsys.readouterr().err.splitlines()
@@ -41,9 +41,10 @@ def test_the_reason_is_repeated_once_a_minute(capsys):
 
 
 @pytest.mark.parametrize("reason", ["refused", NoLeader.text])
-def test_a_command_with_a_time_limit_speaks_only_after_the_default_limit(capsys, reason):
-    assert printed(capsys, dict.fromkeys(range(100, 106), reason), has_time_limit=True) == []
-    assert len(printed(capsys, dict.fromkeys(range(100, 110), reason), has_time_limit=True)) == 1
+@pytest.mark.parametrize(("limit", "quiet"), [(1, 2), (5, 6), (10, 11), (3600, 30)])
+def test_a_command_with_a_time_limit_speaks_only_if_it_is_overdue_or_the_limit_is_long(capsys, reason, limit, quiet):
+    assert printed(capsys, dict.fromkeys(range(100, 100 + quiet), reason), limit_seconds=limit) == []
+    assert len(printed(capsys, dict.fromkeys(range(100, 101 + quiet), reason), limit_seconds=limit)) == 1
 
 
 def test_the_scheme_is_suspected_only_before_the_first_answer(capsys):
