@@ -104,7 +104,7 @@ class ValueReader(PrefixReader[kv_pb2.KeyValue]):
         return pairs
 
     def _note_folder(self, keys: list[bytes]) -> None:
-        shared = commonprefix(keys)
+        shared = commonprefix(keys) or b""
         folder = shared[: shared.rfind(b"/") + 1]
         if folder != self._folder:
             self._folder, self._folder_keys = folder, 0
