@@ -25,7 +25,9 @@ has() {
     prometheus) command -v prometheus && command -v promtool || [ -x $folder/usr/bin/promtool ] ;;
     vipmanager) command -v vip-manager || [ -x $folder/usr/bin/vip-manager ] ;;
     haproxy | nginx) PATH=$PATH:$folder/usr/sbin LD_LIBRARY_PATH=$(echo $folder/usr/lib/*-linux-*) "$1" -v ;;
-    uwsgi) LD_LIBRARY_PATH=$(echo $folder/usr/lib/*-linux-*) $folder/usr/bin/uwsgi-core --version ;;
+    uwsgi)
+      ls $folder/usr/lib/uwsgi/plugins/python3*_plugin.so &&
+        LD_LIBRARY_PATH=$(echo $folder/usr/lib/*-linux-*) $folder/usr/bin/uwsgi-core --version ;;
     postgresql) ls /usr/lib/postgresql/*/bin/initdb ;;
     helm) command -v helm || .clients/helm/bin/helm version ;;
     java) command -v javac && command -v mvn ;;
