@@ -10,6 +10,7 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, settings
 
+from etcdkit.transport.http2.choice import find_binding_fault
 from tests import parts
 from tests.clients.machine import need_namespaces, need_program
 from tools.compiled import Compiled
@@ -78,8 +79,10 @@ def reset_shared_server(request: pytest.FixtureRequest) -> None:
 
 @pytest.fixture(params=["nghttp2", "h2"])
 def http2(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    """Run the test with each HTTP/2 implementation of the client."""
-    monkeypatch.setenv("ETCDKIT_HTTP2", request.param)
+    """Run the test with each HTTP/2 implementation of the client. Not through the variable: members inherit it."""
+    if request.param == "nghttp2" and (fault := find_binding_fault()):
+        pytest.skip(f"needs the binding to libnghttp2: {fault}")
+    monkeypatch.setattr("etcdkit.transport.http2.client.choose_implementation", lambda: request.param)
     return request.param
 
 

@@ -38,6 +38,7 @@ from tests.patience import PATIENCE_SECONDS, wait_until
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 START_ATTEMPTS_MAX: Final = 3
 PROXY: Final = os.environ.get("ETCDKIT_THROUGH", "")
+HTTP2: Final = {name: value for name, value in os.environ.items() if name == "ETCDKIT_HTTP2"}
 # The harness only looks whether a member serves. The clients of a test check its certificate.
 UNVERIFIED: Final = ssl._create_unverified_context()
 
@@ -58,8 +59,8 @@ def reference_binary(name: str) -> Path:
 
 
 def clean_environment(extra: Mapping[str, str] | None = None) -> dict[str, str]:
-    """PATH only, plus what the test asks for."""
-    return {"PATH": os.environ.get("PATH", "/usr/bin:/bin"), **(extra or {})}
+    """PATH and the choice of HTTP/2 only, plus what the test asks for."""
+    return {"PATH": os.environ.get("PATH", "/usr/bin:/bin"), **HTTP2, **(extra or {})}
 
 
 def member_flags(name: str, data_dir: Path, client_url: str, peer_url: str, initial_cluster: str) -> list[str]:

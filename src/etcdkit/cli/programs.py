@@ -1,26 +1,22 @@
 """The programs that need the libraries of a server. `pip install .` leaves these libraries out.
 
 Without them `etcd` and `etcdutl` say in one line what to install, and so do the few commands of `etcdctl` that work on
-files of a server. A member also needs the binding to libnghttp2, which an installation without a compiler lacks.
+files of a server. A member needs the binding to libnghttp2 only if ETCDKIT_HTTP2 asks for it.
 """
 
 from __future__ import annotations
 
+import os
 import sys
 from importlib.util import find_spec
 from typing import Final, NoReturn
 
 from etcdkit.base.processor import find_processor_fault
 from etcdkit.cli.common.signals import exit_on_termination
+from etcdkit.transport.http2.choice import VARIABLE, find_binding_fault
 
 # From a checkout: a package of this name in a registry would be somebody else's.
 INSTALL: Final = "pip install '.[server]' in a checkout of etcdkit"
-BINDING: Final = "etcdkit.transport.http2._nghttp2"
-BUILD_TOOLS: Final = (
-    "Xcode's command line tools and Homebrew's libnghttp2"
-    if sys.platform == "darwin"
-    else "gcc, libc6-dev, python3-dev and libnghttp2-dev (Debian's names)"
-)
 NOT_ON_WINDOWS: Final = "does not work on Windows: use Linux or WSL"
 POSIX_MODULES: Final = ("fcntl", "resource")
 # The modules that the extra `server` in pyproject.toml brings.
@@ -83,10 +79,10 @@ def advice_before(program: str) -> str:
     """Return what to install before `program` can run; nothing if all libraries are there."""
     if sys.platform == "win32":
         return f"{program} {NOT_ON_WINDOWS}"
-    if program != "etcdutl" and find_spec(BINDING) is None:
-        from etcdkit.cli.reinstall import describe_reinstall  # its imports would slow down every start
+    if program != "etcdutl" and os.environ.get(VARIABLE) == "nghttp2" and find_binding_fault():
+        from etcdkit.base.reinstall import describe_compiling  # its imports would slow down every start
 
-        return f"{program} needs a compiled installation: install {BUILD_TOOLS}, then {describe_reinstall()}"
+        return f"{program} needs a compiled installation for {VARIABLE}=nghttp2: {describe_compiling()}"
     if any(find_spec(name) is None for name in SERVER_LIBRARIES):
         return f"{program} needs the libraries of a server: {INSTALL}"
     return ""

@@ -41,7 +41,7 @@ from etcdkit.pb.rpc_table import RPC_BY_NAME, UNARY
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.call import Call
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
 Methods = dict[bytes, UnaryMethod | StreamMethod]
 Handlers = dict[str, Callable[[Call], Any]]  # by the names of `pb.rpc_table`

@@ -11,7 +11,7 @@ from etcdkit.embed.grpc_methods import Methods
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.grpc.server import GrpcServer, ServerLimits
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
 REFUSAL_TEXT: Final = "etcdserver: this peer port does not serve clients; use a client URL"
 # Only Status requests are read, and those are empty.

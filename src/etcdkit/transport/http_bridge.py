@@ -23,7 +23,7 @@ from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.grpc.server import GrpcServer
 from etcdkit.transport.http1.plain import BODY_BYTES_MAX, http_date
-from etcdkit.transport.http2._nghttp2 import Session, Stream
+from etcdkit.transport.http2.server import Session, Stream
 
 Event = MutableMapping[str, Any]
 AsgiApp = Callable[

@@ -21,6 +21,7 @@ from tests.e2e.attacks.floods import settings as settings_flood
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.transport import wire
 from tests.unit.transport.echo_server import RunningServer, running_server
+from tests.unit.transport.pair import IS_SERVER_ON_H2
 
 MEMORY_BYTES_MAX = 64 << 20
 SILENCE_SECONDS = 1.0
@@ -35,6 +36,8 @@ ENDS = {
     "frames of no size": PROTOCOL_ERROR,
     "endless number": COMPRESSION_ERROR,
 }
+if IS_SERVER_ON_H2:
+    ENDS["made-you-reset by content-length"] = ENDS["endless number"] = PROTOCOL_ERROR
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ import pytest
 
 from etcdkit.base import system
 from etcdkit.storage.wal.files import try_lock
-from etcdkit.transport.http2._nghttp2 import monotonic
+from etcdkit.transport.http2.choice import BINDING
 
 
 @pytest.fixture(params=["native", "fallback"])
@@ -82,6 +82,7 @@ def test_on_macos_a_plain_sync_replaces_an_unsupported_full_sync_but_no_failed_o
 
 
 def test_the_binding_has_the_clock_of_the_deadlines_that_it_gets():
+    monotonic = pytest.importorskip(BINDING).monotonic
     rounding_seconds = 1e-6
 
     assert time.monotonic() - rounding_seconds <= monotonic() <= time.monotonic() + rounding_seconds

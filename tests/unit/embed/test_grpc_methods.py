@@ -10,7 +10,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest as Create
 from etcdkit.state.request import proposal as kinds
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.embed.running_server import running_server
 from tests.unit.event_loop import run, until

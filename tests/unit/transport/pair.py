@@ -8,10 +8,11 @@ from typing import Any
 from etcdkit.transport.grpc import Call, StreamMethod, UnaryMethod
 from etcdkit.transport.grpc.client_call import ClientHooks
 from etcdkit.transport.grpc.refusals import refusal
-from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream
 from etcdkit.transport.http2.client import load_implementation
+from etcdkit.transport.http2.server import IMPLEMENTATION, Session, Stream, make_endpoint
 from tests.unit.transport.flow.by_hand import ByHand
 
+IS_SERVER_ON_H2 = IMPLEMENTATION == "h2"
 BASE = [(b":method", b"POST"), (b":scheme", b"http"), (b":authority", b"x"), (b"content-type", b"application/grpc")]
 MESSAGE_BYTES_MAX = 1_572_864 + 524_288
 CLIENT_LIMITS = {"message_bytes_max": 1 << 30, "stream_window_bytes": 32768, "connection_window_bytes": 1 << 20}
@@ -101,9 +102,7 @@ class Pair:
         methods: Any = dict(self.methods)
         self.hand = ByHand(budget_bytes) if beside is None else beside.hand
         self.budget = self.hand.budget
-        self.server_endpoint = Endpoint(
-            None, server=True, methods=methods, hooks=ServerHooks(), budget=self.budget, **limits
-        )
+        self.server_endpoint = make_endpoint(None, methods=methods, hooks=ServerHooks(), budget=self.budget, **limits)
         if beside is not None:
             self.server_endpoint = beside.server_endpoint
         new_endpoint, new_session = load_implementation()

@@ -7,9 +7,10 @@ from typing import Any
 import pytest
 
 from etcdkit.transport.grpc import Call, UnaryMethod
-from etcdkit.transport.http2._nghttp2 import Endpoint, Session
+from etcdkit.transport.http2.server import Session, make_endpoint
 from tests.unit.transport import wire
-from tests.unit.transport.pair import Recorder, ServerHooks, Wire
+from tests.unit.transport.flow.by_hand import ByHand
+from tests.unit.transport.pair import IS_SERVER_ON_H2, Recorder, ServerHooks, Wire
 
 METHOD, SCHEME, PATH = (b":method", b"POST"), (b":scheme", b"http"), (b":path", b"/s/Unary")
 AUTHORITY, KIND, TE = (b":authority", b"x:2379"), (b"content-type", b"application/grpc"), (b"te", b"trailers")
@@ -17,6 +18,9 @@ START = [METHOD, SCHEME, PATH, AUTHORITY]
 GRPC = [*START, KIND, TE]
 MESSAGE = wire.data(1, wire.message(b"x"))
 RESET = (wire.RST_STREAM, (1).to_bytes(4, "big"))
+ANSWERS = (wire.HEADERS, wire.RST_STREAM, wire.GOAWAY)
+# h2 ends the whole connection for a wrong length, and for trailers that do not end their stream.
+MALFORMED, CLOSED = (wire.GOAWAY, "close 255") if IS_SERVER_ON_H2 else (wire.RST_STREAM, "close 1")
 
 Fields = list[tuple[bytes, bytes]]
 
@@ -26,7 +30,7 @@ GOOD: list[Fields] = [
     [METHOD, SCHEME, PATH, (b":authority", b"/run/etcd.sock"), KIND, TE],  # Go's clients of a socket
     [METHOD, SCHEME, PATH, KIND, TE],
     [*GRPC, (b"host", b"x")],
-    [*GRPC, (b"content-length", b"1")],  # counts for other requests only
+    [*GRPC, (b"content-length", b"6" if IS_SERVER_ON_H2 else b"1")],  # the binding checks it for other requests only
     [*GRPC, (b"x", b"tab\tand \xff")],
 ]
 GOOD_WITHOUT_TLS: list[Fields] = [
@@ -64,7 +68,7 @@ class Served:
     def __init__(self, *, bridged: bool) -> None:
         self.wire, self.handler = Wire(), Recorder()
         methods: Any = {b"/s/Unary": UnaryMethod(self.answer)}
-        self.session = Session(Endpoint(None, server=True, methods=methods, hooks=ServerHooks()))
+        self.session = Session(make_endpoint(None, methods=methods, hooks=ServerHooks(), budget=ByHand(1 << 30).budget))
         self.session.bridge = self.handler.opened if bridged else None
         self.session.connection_made(self.wire)
         self.session.data_received(wire.PREFACE + wire.frame(wire.SETTINGS, 0, 0))
@@ -79,7 +83,7 @@ class Served:
         self.wire.written.clear()
         self.session.data_received(sent)
         frames = wire.frames_of(b"".join(self.wire.written))
-        return next((frame[0], frame[3]) for frame in frames if frame[0] in (wire.HEADERS, wire.RST_STREAM))
+        return next((frame[0], frame[3]) for frame in frames if frame[0] in ANSWERS)
 
     def kind_of_answer(self, fields: Fields) -> int:
         return self.first_answer(wire.headers(1, block(fields)) + MESSAGE)[0]
@@ -111,7 +115,7 @@ def test_what_was_good_once_excuses_no_other_value() -> None:
     ("trailers", "ends", "answer"),
     [
         ([(b"a", b"b")], True, wire.HEADERS),
-        ([(b"a", b"b")], False, wire.RST_STREAM),
+        ([(b"a", b"b")], False, MALFORMED),
         ([PATH], True, wire.RST_STREAM),
         ([(b"A", b"b")], True, wire.RST_STREAM),
     ],
@@ -128,8 +132,8 @@ def test_trailers_end_a_call_and_say_nothing_of_it(trailers: Fields, ends: bool,
     ("length", "bodies", "told"),
     [
         (b"3", [b"ab", b"c"], ["open", "message 2", "message 1", "end"]),
-        (b"3", [b"ab", b""], ["open", "message 2", "close 1"]),
-        (b"3", [b"ab", b"cd"], ["open", "message 2", "close 1"]),
+        (b"3", [b"ab", b""], ["open", "message 2", CLOSED]),
+        (b"3", [b"ab", b"cd"], ["open", "message 2", CLOSED]),
         (b"3x", [b"abc"], []),
         (b"", [b"abc"], []),
     ],
@@ -140,6 +144,7 @@ def test_a_body_is_as_long_as_it_was_said_to_be(length: bytes, bodies: list[byte
     served.session.data_received(wire.headers(1, block([*START, (b"content-length", length)])))
     for number, body in enumerate(bodies, 1):
         served.session.data_received(wire.data(1, body, end=number == len(bodies)))
+    served.session.endpoint.flush()
 
     assert served.handler.told == told
 

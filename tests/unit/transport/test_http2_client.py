@@ -9,7 +9,9 @@ import pytest
 
 from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE, EtcdError
 from etcdkit.transport.grpc.client_call import never_processed, unary_result
-from etcdkit.transport.http2 import _nghttp2, client
+from etcdkit.transport.http2 import client, outcome
+from etcdkit.transport.http2.choice import BINDING, find_binding_fault
+from etcdkit.transport.http2.pure.session import PureSession
 from tests.unit.transport import wire
 from tests.unit.transport.pair import Pair, Recorder
 
@@ -38,16 +40,20 @@ def call_answered_with(*pieces):
     return call
 
 
-def test_the_variable_selects_the_implementation(http2, monkeypatch):
-    assert isinstance(Pair().client, _nghttp2.Session) == (http2 == "nghttp2")
+def test_the_variable_selects_the_implementation(monkeypatch):
+    monkeypatch.setenv(client.VARIABLE, "h2")
+    assert isinstance(Pair().client, PureSession)
+    monkeypatch.delenv(client.VARIABLE)
+    assert isinstance(Pair().client, PureSession) == bool(find_binding_fault())
     monkeypatch.setenv(client.VARIABLE, "h3")
     with pytest.raises(ValueError, match="ETCDKIT_HTTP2 must be nghttp2 or h2, not 'h3'"):
         client.load_implementation()
 
 
 def test_the_binding_has_the_numbers_of_the_interface():
-    for name in ("TRUNCATED", "TOO_LARGE", "BAD_FLAG", "NO_ENCODING", "CONNECTION_LOST"):
-        assert getattr(_nghttp2, name) == getattr(client, name)
+    binding = pytest.importorskip(BINDING)
+    numbers = {name: value for name, value in vars(outcome).items() if name.isupper()}
+    assert len(numbers) == 9 and {name: getattr(binding, name) for name in numbers} == numbers
 
 
 def test_calls_in_flight_complete_after_both_goaways(http2):

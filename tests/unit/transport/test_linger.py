@@ -10,8 +10,11 @@ import pytest
 
 from etcdkit.transport.grpc import Call, UnaryMethod
 from etcdkit.transport.grpc.client_call import ClientHooks
-from etcdkit.transport.http2._nghttp2 import Endpoint, Session
-from tests.unit.transport.pair import BASE, Recorder, ServerHooks, Wire
+from etcdkit.transport.http2.client import load_implementation
+from etcdkit.transport.http2.server import Session, make_endpoint
+from tests.unit.transport.pair import BASE, IS_SERVER_ON_H2, Recorder, ServerHooks, Wire
+
+pytestmark = pytest.mark.skipif(IS_SERVER_ON_H2, reason="only the binding waits for the next request")
 
 Ends = tuple[socket.socket, socket.socket]
 
@@ -54,8 +57,8 @@ class Fixture:
         self.turn = Turn()
         self.waiting: list[Call] = []
         methods: Any = {b"/s/Unary": UnaryMethod(self.waiting.append)}
-        self.endpoint = Endpoint(self.turn, server=True, methods=methods, hooks=ServerHooks())
-        self.client_endpoint = Endpoint(None, server=False, base_headers=BASE, hooks=ClientHooks())
+        self.endpoint = make_endpoint(self.turn, methods=methods, hooks=ServerHooks())
+        self.client_endpoint = load_implementation()[0](None, base_headers=BASE, hooks=ClientHooks())
         self.links = [self._connect(connection) for connection in connections]
 
     def _connect(self, connection: socket.socket | None) -> tuple[Session, Wire, Session, Wire]:

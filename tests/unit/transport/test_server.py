@@ -105,16 +105,16 @@ def test_refused_call_is_told_why(server: RunningServer, name: str) -> None:
 
 
 def refusal_text(server: RunningServer, block: bytes, body: bytes) -> bytes:
-    """The grpc-message of the answer, decoded by nghttp2."""
+    """The grpc-message of the answer, decoded by our client."""
     from etcdkit.transport.grpc.client_call import ClientHooks
-    from etcdkit.transport.http2._nghttp2 import Endpoint, Session
-    from tests.unit.transport.pair import Recorder, Wire
+    from etcdkit.transport.http2.client import load_implementation
+    from tests.unit.transport.pair import CLIENT_LIMITS, Recorder, Wire
 
     # A client session that believes it has asked stream 1, fed with what the server says to our own bytes.
-    endpoint = Endpoint(None, server=False, hooks=ClientHooks(), message_bytes_max=1 << 30)
-    session = Session(endpoint)
+    new_endpoint, new_session = load_implementation()
+    session = new_session(new_endpoint(None, hooks=ClientHooks(), base_headers=(), **CLIENT_LIMITS))
     session.connection_made(Wire())
-    call = session.request(b"/", [(b":method", b"POST")], Recorder(), b"")
+    call = session.request(b"/", [(b":method", b"POST")], Recorder(), b"", 0.0)
     session.flush()
     with wire.connect(server.port) as sock:
         sock.sendall(wire.headers(1, block) + wire.data(1, body))

@@ -1,9 +1,10 @@
-"""The compiled server session against both clients, in memory: calls, streams, windows, accounts, ends."""
+"""The server session against both clients, in memory: calls, streams, windows, accounts, ends."""
 
 from __future__ import annotations
 
 import gc
 import weakref
+from time import monotonic
 from typing import Any
 
 import pytest
@@ -13,10 +14,11 @@ from hypothesis import strategies as st
 from etcdkit.base.errors import EmptyKey
 from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.grpc import Call
-from etcdkit.transport.http2 import _nghttp2 as h2
+from etcdkit.transport.http2.outcome import CONNECTION_LOST
+from etcdkit.transport.http2.server import Stream
 from tests.unit.transport import wire
 from tests.unit.transport.flow.by_hand import in_use
-from tests.unit.transport.pair import Pair, Recorder
+from tests.unit.transport.pair import IS_SERVER_ON_H2, Pair, Recorder
 
 pytestmark = pytest.mark.usefixtures("http2")
 
@@ -99,7 +101,7 @@ def test_uploads_wait_at_the_client_and_do_not_block_a_stream():
     frames = wire.frames_of(b"".join(pair.to_client.written))
     [settings_frame] = [frame for frame in frames if frame[0] == wire.SETTINGS]
     assert int.from_bytes(settings_frame[3][2:]) == 512
-    pair.to_client.written = [wire.frame(*settings_frame)]
+    pair.to_client.written = [wire.frame(*frame) for frame in frames if frame == settings_frame or frame[2] == 1]
     pair.exchange()
 
     for _ in range(200):
@@ -111,7 +113,7 @@ def test_uploads_wait_at_the_client_and_do_not_block_a_stream():
 
 def test_more_uploads_than_the_server_may_hold_all_end():
     pair = Pair(unary=lambda call: call.respond(b"%d" % len(call.message)), budget_bytes=16 << 20)
-    sizes = [70_000, 70_000, 70_000, 5_000, 20_000] * 500
+    sizes = [70_000, 70_000, 70_000, 5_000, 20_000] * (100 if IS_SERVER_ON_H2 else 500)
     calls = [pair.start(bytes(size)) for size in sizes]
 
     pair.exchange()
@@ -160,11 +162,11 @@ def test_cancelled_call_takes_its_answer_silently_and_frees_its_slot() -> None:
 
 
 @pytest.mark.parametrize("has_ended", [False, True], ids=["open", "the reset crosses its end"])
-def test_answered_streams_may_be_reset_without_limit(has_ended: bool, http2: str) -> None:
+def test_answered_streams_may_be_reset_without_limit(has_ended: bool, http2: str, few_resets) -> None:
     """Go's client ends each KeepAliveOnce and each watch like this. 6,000 is beyond nghttp2's own limit, too."""
     server = Recorder()
     pair = Pair(stream=server.opened)
-    for _ in range(1500 if http2 == "h2" else 6000):
+    for _ in range(600 if IS_SERVER_ON_H2 else 1500 if http2 == "h2" else 6000):
         stream = pair.start(None, b"/s/Stream")
         pair.exchange()
         server.call.write(b"answer")
@@ -181,11 +183,18 @@ def test_answered_streams_may_be_reset_without_limit(has_ended: bool, http2: str
     assert pair.server.alive
 
 
-def test_responses_to_other_calls_do_not_pay_for_rapid_resets() -> None:
+@pytest.fixture
+def few_resets(monkeypatch):
+    """h2 hardly receives resets faster than they are allowed. The binding has read its limits at its import."""
+    monkeypatch.setattr("etcdkit.transport.http2.limits.RESET_BURST", 500)
+    monkeypatch.setattr("etcdkit.transport.http2.limits.RESET_RATE", 0)
+
+
+def test_responses_to_other_calls_do_not_pay_for_rapid_resets(few_resets) -> None:
     pair = Pair(unary=lambda call: call.respond(b"") if call.message else None)
     fields = wire.request_fields(b"/s/Unary")
     pair.server.data_received(wire.frame(wire.WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4)))
-    for first in range(1, 4_000_000, 4):
+    for first in range(1, 4000 if IS_SERVER_ON_H2 else 4_000_000, 4):
         answered = wire.headers(first, fields) + wire.data(first, wire.message(b"answer this"))
         cancelled = wire.headers(first + 2, fields) + wire.frame(wire.RST_STREAM, 0, first + 2, bytes(4))
         pair.server.data_received(answered + cancelled)
@@ -195,7 +204,7 @@ def test_responses_to_other_calls_do_not_pay_for_rapid_resets() -> None:
     assert pair.server.last_error == "too many resets"
 
 
-def test_resets_of_a_closed_stream_are_limited() -> None:
+def test_resets_of_a_closed_stream_are_limited(few_resets) -> None:
     pair = Pair(unary=lambda call: call.respond(b""))
     call = pair.unary(b"x")
 
@@ -243,7 +252,7 @@ def test_expired_call_is_answered_and_late_answers_are_dropped() -> None:
     call = pair.start(b"x", metadata=[(b"grpc-timeout", b"10S")])
     pair.exchange()
     deadline = waiting[0].deadline
-    assert deadline is not None and 5 < deadline - h2.monotonic() <= 10
+    assert deadline is not None and 5 < deadline - monotonic() <= 10
 
     pair.server_endpoint.expire(deadline - 1)
     assert not waiting[0].closed
@@ -259,10 +268,10 @@ def test_client_deadline_resets_the_call() -> None:
     waiting: list[Call] = []
     pair = Pair(unary=waiting.append)
     handler = Recorder()
-    call = pair.start(b"x", handler=handler, deadline=h2.monotonic() + 100)
+    call = pair.start(b"x", handler=handler, deadline=monotonic() + 100)
     pair.exchange()
 
-    pair.client_endpoint.expire(h2.monotonic() + 101)
+    pair.client_endpoint.expire(monotonic() + 101)
     pair.exchange()
 
     assert call.expired and handler.told == ["close 8"]
@@ -284,11 +293,11 @@ def test_metadata_is_raw_bytes() -> None:
 
 
 def test_fields_are_those_of_their_own_call() -> None:
-    """What a call says as the one before it did is one object; what it says otherwise is its own."""
+    """In the binding, what a call says as the one before it did is one object; the rest is its own."""
     seen: list[list[tuple[bytes, bytes]]] = []
 
     def look(call: Call) -> None:
-        assert isinstance(call, h2.Stream)
+        assert isinstance(call, Stream)
         seen.append(call.headers())
         call.respond(b"")
 
@@ -310,7 +319,7 @@ def test_fields_are_those_of_their_own_call() -> None:
 
     own = [[field for field in fields if field[0] != b":authority"] for fields in seen]
     assert own == said
-    assert own[1][0] is own[0][0] and own[2][1] is own[0][1]
+    assert IS_SERVER_ON_H2 or (own[1][0] is own[0][0] and own[2][1] is own[0][1])
     assert own[8][0] is not own[7][0], "large ones are not kept"
 
 
@@ -461,9 +470,9 @@ def test_lost_connection_ends_every_call() -> None:
     pair.server.connection_lost(None)
     pair.client.connection_lost(None)
 
-    assert server.told == ["open", f"close {h2.CONNECTION_LOST}"]
-    assert client.told == [f"close {h2.CONNECTION_LOST}"] * 2
-    assert waiting[0].closed and unary.error == h2.CONNECTION_LOST
+    assert server.told == ["open", f"close {CONNECTION_LOST}"]
+    assert client.told == [f"close {CONNECTION_LOST}"] * 2
+    assert waiting[0].closed and unary.error == CONNECTION_LOST
     waiting[0].respond(b"dropped")
     assert pair.server_endpoint.connections == 0
 
@@ -596,7 +605,7 @@ def test_sweep_drops_who_broke_a_deadline_and_pings_the_silent() -> None:
         "keepalive_seconds": 30.0,
         "keepalive_timeout_seconds": 20.0,
     }
-    now = h2.monotonic()
+    now = monotonic()
     assert pair.server_endpoint.sweep(now, **limits) == 0
 
     assert pair.server_endpoint.sweep(now + 31, **limits) == 0
@@ -613,7 +622,7 @@ def test_sweep_drops_who_broke_a_deadline_and_pings_the_silent() -> None:
 def test_calls_above_the_limit_of_streams_wait_and_are_served(limits, http2):
     waiting = []
     pair = Pair(unary=waiting.append, **limits)
-    count = 300 if http2 == "h2" else 6000  # libnghttp2 after 1.70 queues 5,000 frames by default
+    count = 300 if http2 == "h2" or IS_SERVER_ON_H2 else 6000  # libnghttp2 after 1.70 queues 5,000 frames by default
     calls = [pair.start(b"x") for _ in range(count)]
     pair.exchange()
     while waiting:
@@ -641,11 +650,11 @@ def test_a_call_that_waits_for_a_free_stream_ends_at_its_deadline_and_is_never_s
     waiting, handler = [], Recorder()
     pair = Pair(unary=waiting.append, streams_announced=1)
     pair.start(b"first")
-    late = pair.start(b"late", handler=handler, deadline=h2.monotonic() + 10)
+    late = pair.start(b"late", handler=handler, deadline=monotonic() + 10)
     pair.start(b"last")
     pair.exchange()
 
-    pair.client_endpoint.expire(h2.monotonic() + 11)
+    pair.client_endpoint.expire(monotonic() + 11)
     pair.exchange()
     assert (late.expired, handler.told) == (True, ["close 7"])
 

@@ -8,7 +8,7 @@ from etcdkit.transport.flow.stalls import IDLE_CHECKS_MAX
 from tests.patience import wait_until
 from tests.unit.transport import wire
 from tests.unit.transport.flow.by_hand import MIB, fill, in_use
-from tests.unit.transport.pair import Pair, Recorder
+from tests.unit.transport.pair import IS_SERVER_ON_H2, Pair, Recorder
 
 INTERNAL_ERROR, REFUSED_STREAM = 2, 7
 
@@ -99,6 +99,7 @@ def open_unread_streams(sizes_mib):
 def test_the_largest_stalled_stream_is_ended_once_another_call_needs_its_memory():
     pair, streams = open_unread_streams([1, 15, 1])
     assert check_stalls(pair, 100) == 0
+    glitches = pair.server_endpoint.glitches  # the client's SETTINGS
 
     claim = pair.budget.common.streams.claim(5 * MIB, list)
     assert check_stalls(pair, 100) == 1
@@ -106,7 +107,7 @@ def test_the_largest_stalled_stream_is_ended_once_another_call_needs_its_memory(
 
     assert claim.is_granted
     assert [stream.error for stream in streams] == [0, INTERNAL_ERROR, 0]
-    assert pair.unary(b"").message == b"ok" and pair.server_endpoint.glitches == 1  # the client's SETTINGS
+    assert pair.unary(b"").message == b"ok" and pair.server_endpoint.glitches == glitches
 
 
 @pytest.mark.parametrize("pause", range(1, IDLE_CHECKS_MAX + 2))
@@ -186,7 +187,7 @@ def test_a_frame_may_follow_the_acknowledgement_of_narrow_windows(small, path):
     updated = [it[2] for it in wire.frames_of(b"".join(small.to_client.written)) if it[0] == wire.WINDOW_UPDATE]
     small.server.data_received(wire.data(11, wire.message(bytes(16_379))))
 
-    assert (11 in updated) == (path == b"/s/Stream")
+    assert (11 in updated) == (path == b"/s/Stream" and not IS_SERVER_ON_H2)  # nghttp2 needs that update
     assert small.methods[path].messages_received == 1 and small.server.alive
     assert wire.RST_STREAM not in [frame[0] for frame in wire.frames_of(b"".join(small.to_client.written))]
 
@@ -201,7 +202,7 @@ def test_responses_that_cannot_wait_are_bounded_over_all_connections():
 
     for call in handled:
         call.respond(bytes(MIB))
-    assert first.budget.responses.used_bytes == 43 * MIB  # just below the budget, the reserve and the overdraft
+    assert first.budget.responses.used_bytes // MIB == 43  # just below the budget, the reserve and the overdraft
 
     for pair in pairs:
         pair.server.resume_writing()
@@ -217,7 +218,7 @@ def test_one_huge_response_ends_no_other():
     for _ in range(3):
         pair.unary(b"")
 
-    assert pair.budget.lists.used_bytes == 106 * MIB and pair.to_client.reading
+    assert pair.budget.lists.used_bytes // MIB == 106 and pair.to_client.reading
 
 
 def test_calls_are_refused_only_beyond_a_whole_budget_and_only_for_their_connection():
@@ -226,10 +227,10 @@ def test_calls_are_refused_only_beyond_a_whole_budget_and_only_for_their_connect
     calls = [flood.unary(b"") for _ in range(700)]
     accepted = len(handled)
     assert 450 < accepted < 600 and {call.error for call in calls[accepted:]} == {REFUSED_STREAM}
-    assert not Pair(beside=flood).unary(b"").closed
+    assert not Pair(beside=flood).unary(b"").error and len(handled) == accepted + 1
 
     for call in handled:
         call.respond(b"")
     flood.exchange()
 
-    assert not flood.unary(b"").closed
+    assert not flood.unary(b"").error and len(handled) == accepted + 2

@@ -1,4 +1,6 @@
-from etcdkit.transport.http2._nghttp2 import Stream
+import pytest
+
+from etcdkit.transport.http2.choice import BINDING
 
 COLLECTOR_HEADER_BYTES = 16
 SMALL_OBJECT_BYTES_MAX = 512
@@ -6,4 +8,6 @@ SMALL_OBJECT_BYTES_MAX = 512
 
 def test_a_stream_fits_into_the_allocator_for_small_objects():
     """With malloc, each small request costs about 2% more."""
-    assert Stream.__basicsize__ + COLLECTOR_HEADER_BYTES <= SMALL_OBJECT_BYTES_MAX
+    stream_bytes = pytest.importorskip(BINDING).Stream.__basicsize__
+
+    assert stream_bytes + COLLECTOR_HEADER_BYTES <= SMALL_OBJECT_BYTES_MAX

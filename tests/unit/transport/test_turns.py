@@ -7,6 +7,7 @@ import socket
 import sys
 import weakref
 from collections.abc import Callable
+from time import monotonic
 from typing import Any
 
 import pytest
@@ -15,14 +16,39 @@ from etcdkit.base.errors import RESOURCE_EXHAUSTED
 from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, StreamMethod, UnaryMethod
-from etcdkit.transport.http2._nghttp2 import Endpoint, Session, monotonic
+from etcdkit.transport.http2.server import Session, make_endpoint
 from tests.e2e.attacks.floods import gzip_bombs, half_sent_uploads, huge_lengths, requests
 from tests.unit.transport import wire
-from tests.unit.transport.pair import ServerHooks, Wire
+from tests.unit.transport.flow.by_hand import ByHand
+from tests.unit.transport.pair import IS_SERVER_ON_H2, ServerHooks, Wire
 
 PATH = b"/s/Unary"
 SLOW_SECONDS = 0.005  # longer than a turn
 TCP_NOTSENT_LOWAT = 25  # Python's socket module has no name for it.
+
+
+class Clock:
+    """The time of a session on h2, where a few frames could fill a turn of a busy machine. Each reading takes 10 us."""
+
+    seconds = 0.0
+
+    @classmethod
+    def read(cls):
+        cls.seconds += 10e-6
+        return cls.seconds
+
+
+@pytest.fixture(autouse=True)
+def steady_clock(monkeypatch):
+    for module in ("session", "conduct"):
+        monkeypatch.setattr(f"etcdkit.transport.http2.pure.server.{module}.monotonic", Clock.read)
+
+
+def spend(seconds):
+    Clock.seconds += seconds
+    until = monotonic() + seconds
+    while monotonic() < until:
+        pass
 
 
 class Hooks(ServerHooks):
@@ -64,9 +90,7 @@ class Served:
         self.loop = Turns()
         self.wire = Wire()
         self.budget = Budget(MemoryPlan(256 << 20), self.loop.call_soon)
-        self.session = Session(
-            Endpoint(self.loop, server=True, budget=self.budget, methods={PATH: method}, hooks=Hooks())
-        )
+        self.session = Session(make_endpoint(self.loop, budget=self.budget, methods={PATH: method}, hooks=Hooks()))
         self.session.connection_made(self.wire)
         self.session.data_received(wire.PREFACE + wire.frame(wire.SETTINGS, 0, 0))
         self.loop.turn()
@@ -75,9 +99,7 @@ class Served:
 def slow(handled: list[Any]) -> Callable[[Call], None]:
     def handler(call: Call) -> None:
         handled.append(call)
-        until = monotonic() + SLOW_SECONDS
-        while monotonic() < until:
-            pass
+        spend(SLOW_SECONDS)
         call.respond(b"")
 
     return handler
@@ -96,7 +118,10 @@ def test_calls_of_one_read_wait_for_the_next_turn_when_they_take_long() -> None:
         assert len(handled) == count and not served.wire.reading
         served.loop.turn()
 
-    assert len(handled) == 3 and served.wire.reading
+    assert len(handled) == 3
+    if IS_SERVER_ON_H2:  # the last turn has also parsed
+        served.loop.turn()
+    assert served.wire.reading
 
 
 def test_a_read_that_was_full_is_the_last_one_of_its_turn() -> None:
@@ -143,9 +168,7 @@ class Costly:
 
     def work(self):
         self.done.append(self)
-        until = monotonic() + 0.0003
-        while monotonic() < until:
-            pass
+        spend(0.0003)
 
     def on_close(self, error):
         self.work()
@@ -223,9 +246,7 @@ class Deaf:
 
     def on_close(self, error: int, /) -> None:
         self.ended.append(self)
-        until = monotonic() + SLOW_SECONDS
-        while monotonic() < until:
-            pass
+        spend(SLOW_SECONDS)
 
 
 def test_the_calls_of_a_lost_connection_are_told_in_turns_and_let_go() -> None:
@@ -361,7 +382,7 @@ def test_a_client_that_reads_quickly_is_sent_a_piece_each_turn() -> None:
 
 def test_a_socket_holds_little_that_it_has_not_sent() -> None:
     with socket.socket() as sock:
-        session = Session(Endpoint(None, server=True))
+        session = Session(make_endpoint(None, methods={}, hooks=None, budget=ByHand(1 << 30).budget))
         session.connection_made(SocketWire(sock))
 
         assert sock.getsockopt(socket.IPPROTO_TCP, TCP_NOTSENT_LOWAT) == 65536

@@ -23,7 +23,7 @@ from etcdkit.api.v3.local import LocalCall, WebOrigin
 from etcdkit.base.isolation import isolated
 from etcdkit.pb.rpc_table import UNARY
 from etcdkit.transport.grpc.call import Call
-from etcdkit.transport.http2._nghttp2 import Stream
+from etcdkit.transport.http2.server import Stream
 
 Handler = Callable[[Call], Any]
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from time import monotonic
 from typing import Any, Final
 
 import grpc
@@ -16,7 +17,6 @@ from etcdkit.base.isolation import isolated
 from etcdkit.pb.rpc_pb2 import LeaseGrantRequest
 from etcdkit.pb.rpc_table import BIDI_STREAM, RPC_BY_PATH
 from etcdkit.transport.grpc.call import Call, StreamHandler
-from etcdkit.transport.http2._nghttp2 import monotonic
 
 # Metadata by which a traced call is found behind the wrappers of other interceptors. No client can send such a name.
 TRACED_CALL_KEY: Final = b":traced call"

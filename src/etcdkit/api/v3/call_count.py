@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 
 from etcdkit.state.mvcc.answer import Content, size_of
-from etcdkit.transport.http2._nghttp2 import Method
+from etcdkit.transport.http2.server import Method
 
 
 class CallCount:

@@ -32,7 +32,7 @@ from etcdkit.transport.flow.budget import Accounts
 from etcdkit.transport.flow.pool import Account, Claim
 from etcdkit.transport.grpc.call import StreamHandler
 from etcdkit.transport.grpc.refusals import unknown_method
-from etcdkit.transport.http2._nghttp2 import Method, StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import Method, StreamMethod, UnaryMethod
 
 # How much a stream may queue until it is received; the same as a stream of the HTTP/2 server.
 HIGH_MARK_BYTES: Final = 64 * 1024

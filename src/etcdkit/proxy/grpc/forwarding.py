@@ -11,7 +11,7 @@ from etcdkit.base.tasks import TaskOwner
 from etcdkit.proxy.grpc.members import MemberChannels, metadata_of
 from etcdkit.proxy.grpc.response_room import ResponseRoom
 from etcdkit.transport.grpc.call import Call
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
 
 class Forwarding:

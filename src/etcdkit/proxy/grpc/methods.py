@@ -11,7 +11,7 @@ from etcdkit.proxy.grpc.keep_alive import KeepAliveProxy
 from etcdkit.proxy.grpc.kv import KvProxy
 from etcdkit.proxy.grpc.lease import LeaseProxy
 from etcdkit.proxy.grpc.watch import WatchProxy
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
 Methods = dict[bytes, UnaryMethod | StreamMethod]
 

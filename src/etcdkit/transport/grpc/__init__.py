@@ -11,7 +11,7 @@ from etcdkit.transport.grpc.call import Call, StreamHandler
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.server import GrpcServer, ServerLimits
-    from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+    from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
 __all__ = ["Call", "GrpcServer", "ServerLimits", "StreamHandler", "StreamMethod", "UnaryMethod"]
 

@@ -9,28 +9,29 @@ from collections.abc import Container
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, INTERNAL, RESOURCE_EXHAUSTED, UNIMPLEMENTED, UNKNOWN
 from etcdkit.base.go_text import quote_text
-from etcdkit.transport.http2 import _nghttp2 as h2
+from etcdkit.transport.http2 import outcome
+from etcdkit.transport.http2.server import Stream
 
 
-def refusal(call: h2.Stream, services: Container[str], message_bytes_max: int) -> tuple[int, str]:
+def refusal(call: Stream, services: Container[str], message_bytes_max: int) -> tuple[int, str]:
     """Return the status of a call that was refused for `call.refusal`."""
     reason = call.refusal
-    if reason == h2.UNKNOWN_METHOD:
+    if reason == outcome.UNKNOWN_METHOD:
         return unknown_method(call.path, services)
-    if reason == h2.NO_MESSAGE:
+    if reason == outcome.NO_MESSAGE:
         return UNKNOWN, "EOF"
-    if reason == h2.TRUNCATED:
+    if reason == outcome.TRUNCATED:
         return INTERNAL if call.streaming else UNKNOWN, "unexpected EOF"
-    if reason == h2.TOO_LARGE:
+    if reason == outcome.TOO_LARGE:
         return RESOURCE_EXHAUSTED, too_large(call.refused_value, message_bytes_max)
-    if reason == h2.BAD_FLAG:
+    if reason == outcome.BAD_FLAG:
         return INTERNAL, f"grpc: received unexpected payload format {call.refused_value}"
-    if reason == h2.NO_ENCODING:
+    if reason == outcome.NO_ENCODING:
         return INTERNAL, "grpc: compressed flag set with identity or empty encoding"
-    if reason == h2.BAD_ENCODING:
+    if reason == outcome.BAD_ENCODING:
         encoding = quote_text((call.encoding or b"").decode("utf-8", "replace"))
         return UNIMPLEMENTED, f"grpc: Decompressor is not installed for grpc-encoding {encoding}"
-    if reason == h2.EXPIRED:
+    if reason == outcome.EXPIRED:
         return DEADLINE_EXCEEDED, "context deadline exceeded"
     raise AssertionError(f"no text for refusal {reason}")
 

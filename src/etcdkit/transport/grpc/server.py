@@ -1,8 +1,8 @@
 """The gRPC server: methods by path, limits, deadlines, graceful shutdown.
 
-    Listener > FirstBytes > Session (compiled) > method.handle(call) ... call.respond(bytes) > one write per turn
+    Listener > FirstBytes > Session > method.handle(call) ... call.respond(bytes) > one write per turn
 
-The compiled session does the work per call. This module does the work per server: texts of refusals, compression, a
+The HTTP/2 session does the work per call. This module does the work per server: texts of refusals, compression, a
 check of all connections once a second, and shutdown. There is no coroutine, future or timer per call.
 
 Rules
@@ -15,6 +15,7 @@ Rules
 from __future__ import annotations
 
 from dataclasses import dataclass
+from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE, Stopped
@@ -24,14 +25,7 @@ from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc.compression import TooLarge, deflate, inflate
 from etcdkit.transport.grpc.refusals import refusal, too_large
-from etcdkit.transport.http2._nghttp2 import (
-    Endpoint,
-    Session,
-    Stream,
-    StreamMethod,
-    UnaryMethod,
-    monotonic,
-)
+from etcdkit.transport.http2.server import Session, Stream, StreamMethod, UnaryMethod, make_endpoint
 
 if TYPE_CHECKING:
     import asyncio
@@ -80,9 +74,8 @@ class GrpcServer:
         self._loop = loop
         self._log = log
         self._services = {path[1:].rpartition(b"/")[0].decode() for path in methods}
-        self.endpoint = Endpoint(
+        self.endpoint = make_endpoint(
             loop,
-            server=True,
             methods=dict(methods),
             hooks=self,
             budget=self.budget,
@@ -159,7 +152,7 @@ class GrpcServer:
         if peers and self._log is not None:
             log_warn(self._log, "ended stalled streams to free memory", count=len(peers), remote_addr=peers[0])
 
-    # ---- callbacks of the compiled session
+    # ---- callbacks of the session
 
     def refused(self, call: Stream) -> None:
         """Answer a call that is refused before its handler."""

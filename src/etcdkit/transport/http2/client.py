@@ -1,7 +1,4 @@
-"""The client side of HTTP/2: what the gRPC channels need, and the choice between its two implementations.
-
-    _nghttp2   our compiled binding; members use it, too
-    pure       on the library h2, for installations without the binding
+"""The client side of HTTP/2: what the gRPC channels need of its two implementations (see `choice`).
 
 Neither does I/O. A session gets the received bytes, and writes to any object with the methods of an asyncio transport.
 """
@@ -11,20 +8,12 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
+
+from etcdkit.transport.http2.choice import VARIABLE, choose_implementation
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.call import StreamHandler
-
-VARIABLE: Final = "ETCDKIT_HTTP2"
-
-# Http2Stream.refusal: why a response was not accepted. The binding has the same numbers.
-TRUNCATED: Final = 3
-TOO_LARGE: Final = 4
-BAD_FLAG: Final = 5
-NO_ENCODING: Final = 6
-# Http2Stream.error if the connection was lost during the call. Its other values are the error codes of RFC 9113.
-CONNECTION_LOST: Final = 0xFF
 
 
 class Http2Stream(Protocol):
@@ -134,14 +123,10 @@ def load_implementation() -> tuple[Callable[..., Http2Endpoint], Callable[[Any],
     wanted = os.environ.get(VARIABLE, "")
     if wanted not in ("", "nghttp2", "h2"):
         raise ValueError(f"{VARIABLE} must be nghttp2 or h2, not {wanted!r}")
-    if wanted != "h2":
-        try:
-            from etcdkit.transport.http2 import _nghttp2
+    if choose_implementation() == "nghttp2":
+        from etcdkit.transport.http2 import _nghttp2
 
-            return partial(_nghttp2.Endpoint, server=False), _nghttp2.Session
-        except ImportError:
-            if wanted:
-                raise
+        return partial(_nghttp2.Endpoint, server=False), _nghttp2.Session
     from etcdkit.transport.http2.pure import endpoint, session
 
     return endpoint.PureEndpoint, session.PureSession

@@ -14,7 +14,7 @@ from etcdkit.api.gateway.encode import CHUNK_CHARACTERS
 from etcdkit.api.v3.local import LocalMethods
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.state.mvcc.key_value import kvs_prefix
-from etcdkit.transport.http2._nghttp2 import UnaryMethod
+from etcdkit.transport.http2.server import UnaryMethod
 from tests.unit.api.gateway.asgi import FakeClient
 from tests.unit.event_loop import run, until
 

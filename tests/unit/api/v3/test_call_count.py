@@ -10,7 +10,7 @@ from etcdkit.api.v3.call_count import CallCount
 from etcdkit.api.v3.local import LocalMethods
 from etcdkit.base.errors import CANCELED, OK, UNAVAILABLE, EtcdError, NoLeader
 from etcdkit.transport.grpc.call import Call, StreamHandler
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.test_local import Recorder, Streams, refuse
 from tests.unit.event_loop import run, until

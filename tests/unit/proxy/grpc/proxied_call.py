@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.transport.http2._nghttp2 import UnaryMethod
+from etcdkit.transport.http2.server import UnaryMethod
 from tests.patience import until
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.transport.flow.by_hand import ByHand

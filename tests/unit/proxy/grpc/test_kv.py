@@ -21,7 +21,7 @@ from etcdkit.proxy.grpc.memory_plan import ProxyPlan
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.transport.flow.budget import Budget
-from etcdkit.transport.http2._nghttp2 import UnaryMethod
+from etcdkit.transport.http2.server import UnaryMethod
 from tests.patience import until
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall, ask
 from tests.unit.proxy.grpc.scripted_member import LIMITS, ScriptedMember, open_members, scripted_member
@@ -80,9 +80,7 @@ def test_the_plan_of_a_proxy_fits_into_its_limit():
     assert sum(plan.parts.values()) <= plan.limit_bytes
 
 
-@pytest.mark.parametrize("implementation", ["nghttp2", "h2"])
-def test_slow_clients_delay_only_lists_that_are_large(implementation, monkeypatch):
-    monkeypatch.setenv("ETCDKIT_HTTP2", implementation)
+def test_slow_clients_delay_only_lists_that_are_large(http2):
     sizes = [3 * MIB, 3 * MIB + 1]  # the list grows while it waits
 
     async def scenario():

@@ -7,7 +7,7 @@ from typing import Any
 
 from etcdkit.base.errors import InvalidClientAPIVersion
 from etcdkit.transport.grpc.call import Call
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
 
 def check_client_versions(methods: Iterable[UnaryMethod | StreamMethod]) -> None:

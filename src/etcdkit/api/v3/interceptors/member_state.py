@@ -28,7 +28,7 @@ from etcdkit.pb.rpc_table import RPC_BY_PATH
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.replay import LogReplay
 from etcdkit.transport.grpc.call import Call
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
 Handler = Callable[[Call], Any]
 

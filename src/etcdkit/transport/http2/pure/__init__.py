@@ -1,1 +1,1 @@
-"""The client side of HTTP/2 on the library h2. `http2.client` describes the interface."""
+"""HTTP/2 on the library h2: the client side (see `http2.client`), and in `server` the server side."""

@@ -17,23 +17,12 @@ from h2.config import H2Configuration
 from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.events import ConnectionTerminated, Event
-from h2.exceptions import ProtocolError
+from h2.exceptions import FrameTooLargeError, ProtocolError
 from h2.settings import SettingCodes
 
-FRAME_HEADER_BYTES: Final = 9
-# The default of RFC 9113, which we do not raise.
-FRAME_PAYLOAD_BYTES_MAX: Final = 16384
-RST_STREAM: Final = 3
-GOAWAY: Final = 7
-_GOAWAY_FIELDS: Final = struct.Struct(">5xIII")  # the frame's stream, the last accepted stream, the error code
+from etcdkit.transport.http2.pure import frames
 
-# We write the request's fields ourselves, and read only four fields of a response.
-_CONFIG: Final = H2Configuration(
-    validate_outbound_headers=False,
-    normalize_outbound_headers=False,
-    validate_inbound_headers=False,
-    normalize_inbound_headers=False,
-)
+_GOAWAY_FIELDS: Final = struct.Struct(">5xIII")  # the frame's stream, the last accepted stream, the error code
 
 # hpack logs all header fields at DEBUG, including the token. A root logger at that level must not reveal it.
 if logging.getLogger("hpack").level == logging.NOTSET:
@@ -41,65 +30,90 @@ if logging.getLogger("hpack").level == logging.NOTSET:
 
 
 class Connection(H2Connection):
-    """Use `receive` and `take_output` instead of `receive_data` and `data_to_send`."""
+    """Use `feed`, `take_frame`, `receive_frame` and `take_output` instead of `receive_data` and `data_to_send`."""
 
+    def __init__(self, *, is_client: bool, window_bytes: int) -> None:
+        # We write our own fields, and check those that we read.
+        config = H2Configuration(
+            client_side=is_client,
+            validate_outbound_headers=False,
+            normalize_outbound_headers=False,
+            validate_inbound_headers=False,
+            normalize_inbound_headers=False,
+        )
+        super().__init__(config)
+        self._window_bytes = window_bytes
+        self._input = bytearray()
+        self.output: list[bytes] = []  # Each item has one frame, or a few.
+        self.output_bytes = 0
+
+    def feed(self, data: bytes) -> None:
+        self._input += data
+
+    def take_frame(self) -> bytes | None:
+        """Return the next frame if it is complete. Raise ProtocolError."""
+        return _take_frame(self._input)
+
+    def receive_frame(self, frame: bytes) -> list[Event]:
+        """Return the events of a frame. Raise ProtocolError."""
+        if frame[3] == frames.GOAWAY:
+            return [_read_goaway(frame)]
+        self.queue()
+        events = self.receive_data(frame)
+        replies = bytearray(self.data_to_send())
+        while reply := _take_frame(replies):
+            if events or reply[3] != frames.RST_STREAM or reply[-1] != ErrorCodes.STREAM_CLOSED:
+                self.queue(reply)
+        self.refill_window()
+        return events
+
+    def queue(self, frame: bytes = b"") -> None:
+        """Move h2's frames to `output`, and add one of our own."""
+        if data := self.data_to_send() + frame:
+            self.output.append(data)
+            self.output_bytes += len(data)
+
+    def take_output(self) -> bytes:
+        self.queue()
+        output, self.output, self.output_bytes = self.output, [], 0
+        return b"".join(output)
+
+    def refill_window(self) -> None:
+        """Only the windows of the streams limit memory, so that a paused stream does not block the others."""
+        used_bytes = self._window_bytes - self.inbound_flow_control_window
+        if 2 * used_bytes >= self._window_bytes:
+            self.increment_flow_control_window(used_bytes)
+
+
+class ClientH2Connection(Connection):
     # h2 remembers closed streams to recognize their late frames. Its default costs about 10 MB for each connection.
     MAX_CLOSED_STREAMS = 16384
 
     def __init__(self, *, stream_window_bytes: int, connection_window_bytes: int) -> None:
-        super().__init__(_CONFIG)
-        self._connection_window_bytes = connection_window_bytes
-        self._incomplete_frame = b""
-        self._output = bytearray()
+        super().__init__(is_client=True, window_bytes=connection_window_bytes)
         self.initiate_connection()
         self.update_settings({SettingCodes.ENABLE_PUSH: 0, SettingCodes.INITIAL_WINDOW_SIZE: stream_window_bytes})
-        self._refill_window()
+        self.refill_window()
 
     def receive(self, data: bytes) -> Iterator[Event]:
         """Yield the events of these bytes. Raise ProtocolError."""
-        frames, self._incomplete_frame = _split_frames(self._incomplete_frame + data)
-        for frame in frames:
-            if frame[3] == GOAWAY:
-                yield _read_goaway(frame)
-            else:
-                yield from self._receive_one(frame)
-        self._refill_window()
-
-    def take_output(self) -> bytes:
-        output = bytes(self._output) + self.data_to_send()
-        self._output.clear()
-        return output
-
-    def _receive_one(self, frame: bytes) -> list[Event]:
-        self._output += self.data_to_send()
-        events = self.receive_data(frame)
-        replies, _ = _split_frames(self.data_to_send())
-        for reply in replies:
-            if reply[3] != RST_STREAM or reply[-1] != ErrorCodes.STREAM_CLOSED:
-                self._output += reply
-        return events
-
-    def _refill_window(self) -> None:
-        """Only the windows of the streams limit memory, so that a paused stream does not block the others."""
-        used_bytes = self._connection_window_bytes - self.inbound_flow_control_window
-        if 2 * used_bytes >= self._connection_window_bytes:
-            self.increment_flow_control_window(used_bytes)
+        self.feed(data)
+        while frame := self.take_frame():
+            yield from self.receive_frame(frame)
 
 
-def _split_frames(data: bytes) -> tuple[list[bytes], bytes]:
-    """Return the complete frames, and the rest."""
-    frames = []
-    start = 0
-    while start + FRAME_HEADER_BYTES <= len(data):
-        size = int.from_bytes(data[start : start + 3])
-        if size > FRAME_PAYLOAD_BYTES_MAX:  # For example, the text of an HTTP/1.1 server.
-            raise ProtocolError(f"a frame of {size} bytes is too large")
-        end = start + FRAME_HEADER_BYTES + size
-        if end > len(data):
-            break
-        frames.append(data[start:end])
-        start = end
-    return frames, data[start:]
+def _take_frame(buffer: bytearray) -> bytes | None:
+    if len(buffer) < frames.HEADER_BYTES:
+        return None
+    size = int.from_bytes(buffer[:3])
+    if size > frames.PAYLOAD_BYTES_MAX:  # For example, the text of an HTTP/1.1 server.
+        raise FrameTooLargeError(f"a frame of {size} bytes is too large")
+    end = frames.HEADER_BYTES + size
+    if end > len(buffer):
+        return None
+    frame = bytes(buffer[:end])
+    del buffer[:end]
+    return frame
 
 
 def _read_goaway(frame: bytes) -> ConnectionTerminated:

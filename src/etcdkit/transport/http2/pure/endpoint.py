@@ -5,16 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
+
+from etcdkit.transport.http2.limits import TICK_SECONDS
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
 
     from etcdkit.transport.grpc.client_call import ClientHooks
     from etcdkit.transport.http2.pure.session import PureSession
-
-# The precision of deadlines in an event loop: one timer serves all calls.
-TICK_SECONDS: Final = 0.05
 
 
 @dataclass(eq=False)

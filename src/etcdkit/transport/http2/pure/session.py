@@ -14,8 +14,8 @@ from h2 import events
 from h2.errors import ErrorCodes
 from h2.exceptions import ProtocolError
 
-from etcdkit.transport.http2.client import CONNECTION_LOST
-from etcdkit.transport.http2.pure.connection import Connection
+from etcdkit.transport.http2.outcome import CONNECTION_LOST
+from etcdkit.transport.http2.pure.connection import ClientH2Connection, Connection
 from etcdkit.transport.http2.pure.stream import PureStream
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ class PureSession:
         self.alive = False
         self.draining = False
         self.last_error: str | None = None
-        self._connection = Connection(
+        self._connection = ClientH2Connection(
             stream_window_bytes=endpoint.stream_window_bytes, connection_window_bytes=endpoint.connection_window_bytes
         )
         self._next_id = 1

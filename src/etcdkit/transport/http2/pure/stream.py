@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Final
 
 from h2.errors import ErrorCodes
 
-from etcdkit.transport.http2.client import BAD_FLAG, NO_ENCODING, TOO_LARGE, TRUNCATED
+from etcdkit.transport.http2.limits import HIGH_MARK_BYTES, LOW_MARK_BYTES
+from etcdkit.transport.http2.outcome import BAD_FLAG, NO_ENCODING, TOO_LARGE, TRUNCATED
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.call import StreamHandler
@@ -17,9 +18,6 @@ if TYPE_CHECKING:
 
 # Before each message: whether it is compressed, and its size.
 PREFIX: Final = struct.Struct(">BI")
-# A writer waits above the high mark of unsent bytes, until they are down to the low mark. As in the binding.
-HIGH_MARK_BYTES: Final = 65536
-LOW_MARK_BYTES: Final = 16384
 
 
 class PureStream:

@@ -10,7 +10,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
-from etcdkit.transport.http2._nghttp2 import StreamMethod
+from etcdkit.transport.http2.server import StreamMethod
 from tests.unit.api.v3.auth_calls import TokenCall, open_auth_world
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.event_loop import until

@@ -12,7 +12,7 @@ from etcdkit.api.v3.interceptors.member_state import Interceptors
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
+from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 from tests.unit.api.v3.fake_call import FakeCall
 
 LEARNER_REFUSED = (14, "etcdserver: rpc not supported for learner")

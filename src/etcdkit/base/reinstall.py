@@ -10,8 +10,19 @@ import json
 import shlex
 import sys
 from importlib.metadata import PackageNotFoundError, distribution, distributions
-from typing import Any
+from typing import Any, Final
 from urllib.parse import unquote, urlsplit
+
+BUILD_TOOLS: Final = (
+    "Xcode's command line tools and Homebrew's libnghttp2"
+    if sys.platform == "darwin"
+    else "gcc, libc6-dev, python3-dev and libnghttp2-dev (Debian's names)"
+)
+
+
+def describe_compiling() -> str:
+    """Return how to get the binding to libnghttp2."""
+    return f"install {BUILD_TOOLS}, then {describe_reinstall()}"
 
 
 def describe_reinstall() -> str:

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from etcdkit.cli.reinstall import describe_reinstall
+from etcdkit.base.reinstall import describe_reinstall
 
 GIT = {"vcs_info": {"vcs": "git", "commit_id": "abc"}}
 

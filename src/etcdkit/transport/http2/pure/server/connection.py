@@ -1,0 +1,112 @@
+"""The state machine of h2, adapted to a server that must bound what each client costs.
+
+Differences from h2, besides those of `pure.connection`
+  * h2 does not see our SETTINGS, so it allows each stream HTTP/2's initial window. Go's clients may send a frame after
+    they have acknowledged a narrower one, and h2 would end their connection.
+  * The session limits the streams. h2 would end the connection at the limit, and counts all streams for each new one.
+  * A header block is limited before it is decoded, and a client cannot make the tables of settings or fields grow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, Final
+
+from h2.events import Event
+from h2.exceptions import DenialOfServiceError, ProtocolError
+from h2.settings import SettingCodes
+from hpack import Encoder
+
+from etcdkit.transport.http2 import limits
+from etcdkit.transport.http2.pure import frames
+from etcdkit.transport.http2.pure.connection import Connection
+
+PREFACE_BYTES: Final = 24
+SETTING_BYTES: Final = 6
+# Closed streams that h2 may keep in any case, before it looks for them.
+UNTIDY_STREAMS_MAX: Final = 32
+_REPEATED_FIELDS: Final = {(b"content-type", b"application/grpc"), (b"grpc-status", b"0"), (b"grpc-message", b"")}
+
+
+class _ResponseEncoder(Encoder):
+    def encode(self, headers: Iterable[Any], huffman: bool = False) -> bytes:
+        """Index only the fields of a regular response. hpack's Huffman coding takes quadratic time."""
+        marked = [(name, value, (name, value) not in _REPEATED_FIELDS) for name, value in headers]
+        block: bytes = super().encode(marked, huffman)
+        return block
+
+
+class ServerConnection(Connection):
+    # gRPC's clients send no trailers, and only those need h2 to remember a closed stream.
+    MAX_CLOSED_STREAMS = 256
+
+    def __init__(self, streams_max: int) -> None:
+        super().__init__(is_client=False, window_bytes=limits.CONNECTION_WINDOW_BYTES)
+        self.encoder = _ResponseEncoder()
+        self.decoder.max_header_list_size = limits.HEADER_LIST_BYTES_MAX
+        self.has_settings = False
+        self.block_frames = 0  # of the header block that is arriving
+        self._block_bytes = 0
+        self._preface_left_bytes = PREFACE_BYTES
+        self._tidy_at_count = UNTIDY_STREAMS_MAX
+        self.send_settings(
+            {
+                SettingCodes.MAX_CONCURRENT_STREAMS: streams_max,
+                SettingCodes.INITIAL_WINDOW_SIZE: limits.STREAM_WINDOW_BYTES,
+                SettingCodes.MAX_HEADER_LIST_SIZE: limits.HEADER_LIST_BYTES_MAX,
+            }
+        )
+        self.refill_window()
+
+    @property
+    def open_inbound_streams(self) -> int:
+        """h2 asks before each new stream, and forgets the closed streams while it counts."""
+        if len(self.streams) >= self._tidy_at_count:
+            self._tidy_at_count = 2 * super().open_inbound_streams + UNTIDY_STREAMS_MAX
+        return 0
+
+    def send_settings(self, settings: dict[SettingCodes, int]) -> None:
+        payload = b"".join(code.to_bytes(2) + value.to_bytes(4) for code, value in settings.items())
+        self.queue(frames.build(frames.SETTINGS, payload))
+
+    def send_goaway(self, last_stream_id: int, error: int, debug: bytes = b"") -> None:
+        """Unlike after h2's GOAWAY, the calls in flight go on."""
+        self.queue(frames.build(frames.GOAWAY, last_stream_id.to_bytes(4) + error.to_bytes(4) + debug))
+
+    def feed(self, data: bytes) -> None:
+        preface = data[: self._preface_left_bytes]
+        if preface:
+            self._preface_left_bytes -= len(preface)
+            self.receive_data(preface)
+        super().feed(data[len(preface) :])
+
+    def receive_frame(self, frame: bytes) -> list[Event]:
+        kind = frame[3]
+        self._check_header_block(frame)
+        if kind == frames.SETTINGS:
+            return self._receive_settings(frame)
+        if not self.has_settings:
+            raise ProtocolError("the first frame must be SETTINGS")
+        return super().receive_frame(frame) if kind <= frames.CONTINUATION else []
+
+    def _receive_settings(self, frame: bytes) -> list[Event]:
+        if len(frame) > frames.HEADER_BYTES + limits.SETTINGS_MAX * SETTING_BYTES:
+            raise DenialOfServiceError("too many settings")
+        self.has_settings = True
+        events = super().receive_frame(frame)
+        for code in set(self.remote_settings) - set(SettingCodes):
+            del self.remote_settings[code]
+        return events
+
+    def _check_header_block(self, frame: bytes) -> None:
+        kind = frame[3]
+        if (kind == frames.CONTINUATION) != bool(self.block_frames) or kind == frames.PUSH_PROMISE:
+            raise ProtocolError(f"a frame of type {kind} is not allowed here")
+        if kind not in (frames.HEADERS, frames.CONTINUATION):
+            return
+        self.block_frames += 1
+        self._block_bytes += len(frame) - frames.HEADER_BYTES
+        if self.block_frames > 1 + limits.CONTINUATIONS_MAX or self._block_bytes > limits.HEADER_LIST_BYTES_MAX:
+            raise DenialOfServiceError("a header block is too long")
+        if frame[4] & frames.END_HEADERS:
+            self.block_frames = self._block_bytes = 0
