@@ -21,7 +21,7 @@ from benchmarks.large import LargeStore
 from benchmarks.pauses import LoopPauses
 from benchmarks.python_clients import PythonCalls
 from benchmarks.real import LargeValues, LeaderMemory, Paced, WatchDelay
-from benchmarks.requests import DistinctPuts, H2loadReads, H2loadWrites, Shape
+from benchmarks.requests import DistinctPuts, H2loadReads, H2loadWrites, Shape, WritesOnH2
 from benchmarks.scenario import Row, Scenario
 from benchmarks.secured import OverTls, WithTokens
 from benchmarks.starts import Starts
@@ -55,6 +55,15 @@ PUTS: Final = tuple(
         message=messages.put(),
     )
     for shape, target in PUT_SHAPES
+)
+
+PUTS_ON_H2: Final = WritesOnH2(
+    row=Row(
+        name="h2-put", title="put 256 B, one key, 10x10, ours on h2", unit=PER_SECOND, target=1000, target_is_ours=True
+    ),
+    shape=Shape(connections=10, streams=10, requests=10_000),
+    path=messages.PUT_PATH,
+    message=messages.put(),
 )
 
 DISTINCT_PUTS: Final = tuple(
@@ -273,6 +282,7 @@ GROUPS: Final = {
 SCENARIOS: Final[tuple[Scenario, ...]] = (
     *PUTS,
     *DISTINCT_PUTS,
+    PUTS_ON_H2,
     *READS,
     TXN,
     *WITH_TOKENS,

@@ -131,14 +131,16 @@ class Member:
 
 
 @contextmanager
-def running_member(contender: Contender, folder: Path, access: Access = OPEN) -> Iterator[Member]:
+def running_member(
+    contender: Contender, folder: Path, access: Access = OPEN, *, launcher: Sequence[str] = ()
+) -> Iterator[Member]:
     """Start a member with the data in `folder`, if there is any, and stop it cleanly at the end."""
     port, peer_port = free_port(), free_port()
     command = member_command(contender, folder, name="bench", port=port, peer_ports={"bench": peer_port}, access=access)
     log_path = folder / "log"
     with log_path.open("ab") as log:
         begin = time.monotonic()
-        process = start_process(command, log=log)
+        process = start_process([*launcher, *command], log=log)
         try:
             wait_until_healthy(process, port, log_path, access)
             member = Member(process, port, time.monotonic() - begin, access)

@@ -14,7 +14,7 @@ from typing import Final
 from benchmarks import messages
 from benchmarks.clients.protocol import LoadJob, ready_client
 from benchmarks.h2load import H2loadRun, run_h2load
-from benchmarks.member import Contender
+from benchmarks.member import Contender, running_member
 from benchmarks.scenario import (
     CHECK_SECONDS_MAX,
     Row,
@@ -75,6 +75,17 @@ class H2loadWrites:
         _, sample = measured_run(server, load, connections=self.shape.connections, requests=requests, warm_up=warm_up)
         check_equal("revisions", expected=before + 1 + warm_up + requests, found=revision_of(server))
         return {self.row.name: sample}
+
+
+class WritesOnH2(H2loadWrites):
+    """The same, with our member as it runs without the binding to libnghttp2."""
+
+    def measure(self, bench: Workbench, contender: Contender) -> dict[str, Sample]:
+        with (
+            bench.fresh_folder() as folder,
+            running_member(contender, folder, launcher=["env", "ETCDKIT_HTTP2=h2"]) as member,
+        ):
+            return self.measure_on(bench, member)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
