@@ -9,13 +9,14 @@ Differences from h2, besides those of `pure.connection`
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import Any, Final
 
 from h2.events import Event
 from h2.exceptions import DenialOfServiceError, ProtocolError
 from h2.settings import SettingCodes
-from hpack import Encoder
+from hpack import Decoder, Encoder
 
 from etcdkit.transport.http2 import limits
 from etcdkit.transport.http2.pure import frames
@@ -26,6 +27,16 @@ SETTING_BYTES: Final = 6
 # Closed streams that h2 may keep in any case, before it looks for them.
 UNTIDY_STREAMS_MAX: Final = 32
 _REPEATED_FIELDS: Final = {(b"content-type", b"application/grpc"), (b"grpc-status", b"0"), (b"grpc-message", b"")}
+# RFC 7541, 4.2: a header block begins with at most two updates of the table's size.
+_THREE_SIZE_UPDATES: Final = re.compile(rb"(?:[\x20-\x3e]|\x3f[\x80-\xff]*[\x00-\x7f]){3}")
+
+
+class _RequestDecoder(Decoder):
+    def decode(self, data: bytes, raw: bool = False) -> Any:
+        """hpack accepts any number of size updates, and needs 0.2 s for a block full of them."""
+        if _THREE_SIZE_UPDATES.match(data):
+            raise ProtocolError("too many updates of the header table's size")
+        return super().decode(data, raw)
 
 
 class _ResponseEncoder(Encoder):
@@ -43,7 +54,7 @@ class ServerConnection(Connection):
     def __init__(self, streams_max: int) -> None:
         super().__init__(is_client=False, window_bytes=limits.CONNECTION_WINDOW_BYTES)
         self.encoder = _ResponseEncoder()
-        self.decoder.max_header_list_size = limits.HEADER_LIST_BYTES_MAX
+        self.decoder = _RequestDecoder(limits.HEADER_LIST_BYTES_MAX)
         self.has_settings = False
         self.block_frames = 0  # of the header block that is arriving
         self._block_bytes = 0
