@@ -37,7 +37,9 @@ for python in $pythons; do
   echo "building for $("$python" -V): a few minutes"
   # From the packed sources, so that nothing of the checkout can slip in.
   ETCDKIT_PURE=${ETCDKIT_PURE:-0} "$python" -m pip wheel -q --no-deps --wheel-dir "$raw" "$dist"/etcdkit-*.tar.gz
-  [ ! -e "$raw"/*-none-any.whl ] || { echo "$python lacks gcc, python3-dev or libnghttp2-dev" >&2; exit 1; }
+  # pip also succeeds without the binding.
+  python -m zipfile -l "$raw"/*.whl | grep 'http2/_nghttp2\..*\.so ' >/dev/null ||
+    { echo "the wheel has no binding: $python lacks gcc, python3-dev or libnghttp2-dev" >&2; exit 1; }
   auditwheel repair --wheel-dir "$dist" "$raw"/*.whl >"$raw/log" 2>&1 || { cat "$raw/log"; exit 1; }
   rm "$raw"/*.whl
 done

@@ -101,18 +101,28 @@ def finish_image(folder: Path) -> dict[str, str]:
     return {"PATH": variables["PATH"].replace("$PATH", f"{here(LINKS, folder)}:{os.environ['PATH']}")}
 
 
-def test_the_steps_of_the_image(tmp_path: Path) -> None:
-    copy_sources(tmp_path)
+def run_installation(folder: Path, **variables: str) -> subprocess.CompletedProcess[str]:
+    copy_sources(folder)
     (install,) = [step for step in instructions("RUN") if "pip install" in step]
     # Without what only costs time here: an image wants no cache, and bytecode for every start.
-    done = subprocess.run(
-        ["/bin/sh", "-c", here(install, tmp_path).replace("--no-cache-dir", "")],
+    return subprocess.run(
+        ["/bin/sh", "-c", here(install, folder).replace("--no-cache-dir", "")],
         capture_output=True,
         text=True,
-        env={**os.environ, **QUICK_INSTALL, "ETCDKIT_PURE": "1"},
+        env={**os.environ, **QUICK_INSTALL, "ETCDKIT_PURE": "1", **variables},
         timeout=INSTALL_SECONDS,
         check=False,
     )
+
+
+def test_the_image_is_not_built_without_the_binding(tmp_path: Path) -> None:
+    done = run_installation(tmp_path, CC="false", PIP_NO_DEPS="1")
+
+    assert done.returncode and "No module named 'etcdkit.transport.http2._nghttp2'" in done.stderr
+
+
+def test_the_steps_of_the_image(tmp_path: Path) -> None:
+    done = run_installation(tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
 
     variables = loopback(finish_image(tmp_path))

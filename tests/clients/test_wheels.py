@@ -116,6 +116,11 @@ def test_a_wheel_runs_where_nothing_is_installed(wheel: Path, tmp_path: Path) ->
     assert (compiled, portable) == ("etcdkit HTTP/2: nghttp2", "etcdkit HTTP/2: h2") and on_h2.startswith("10 passed")
 
 
+def test_release_wheels_are_not_built_without_the_binding(tmp_path):
+    with pytest.raises(AssertionError, match="the wheel has no binding"):
+        run(["tools/build_wheels.sh"], REPOSITORY, {"PYTHONS": sys.executable, "DIST": str(tmp_path), "CC": "false"})
+
+
 @pytest.fixture(scope="module")
 def without_compiler(tmp_path_factory):
     """The `bin` folder of an installation from a git URL. The repository has the files as they are now."""
@@ -138,6 +143,5 @@ def test_without_a_compiler_the_client_and_etcdctl_work(without_compiler, progra
         assert run([without_compiler / "etcdctl", "put", "a", "1"], tmp_path, variables) == "OK\n"
     assert (tmp_path / "backup.db").stat().st_size > 0
     done = subprocess.run([without_compiler / "etcd", "--version"], capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stderr.count("\n")) == (1, 1) and done.stderr.startswith(
-        "etcd needs the libraries of a server"
-    )
+    assert (done.returncode, done.stderr.count("\n")) == (1, 1)
+    assert done.stderr.startswith("etcd needs the libraries of a server")
