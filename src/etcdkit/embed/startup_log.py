@@ -19,6 +19,7 @@ from etcdkit.base.urls import Url, is_address, join_host_port
 from etcdkit.base.version import GIT_SHA, RELEASE
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
 from etcdkit.embed.settings.config import Config
+from etcdkit.transport.http2.warning import warn_if_on_h2
 
 
 def log_listeners(log: logging.Logger, config: Config) -> None:
@@ -43,6 +44,7 @@ def log_starting(log: logging.Logger, config: Config, *, member_initialized: boo
         **_own_settings(config),
         **_cluster_settings(config),
     )
+    warn_if_on_h2(log)
     if google_crc32c.implementation == "python":
         log_warn(
             log,

@@ -9,6 +9,7 @@ from typing import Final
 from etcdkit.base.behavior import AUTO, BEHAVIORS, V3_5
 from etcdkit.base.version import GIT_SHA, RELEASE
 from etcdkit.embed.settings.flag_table import FLAGS, SECTIONS
+from etcdkit.transport.http2.choice import choose_implementation
 
 USAGE: Final = """Usage:
 
@@ -47,7 +48,7 @@ def _section_text(section: str) -> str:
 
 
 def version_text(behave_as: str = AUTO) -> str:
-    """Return four lines with etcd's keys, then the release. That line avoids "Version", which scripts search for."""
+    """Return four lines with etcd's keys, then our own. These avoid "Version", which scripts search for."""
     python = f"{sys.implementation.name}{sys.version.split()[0]}"
     return (
         f"etcd Version: {BEHAVIORS.get(behave_as, V3_5).version}\n"
@@ -55,6 +56,7 @@ def version_text(behave_as: str = AUTO) -> str:
         f"Go Version: none ({python})\n"
         f"Go OS/Arch: {sys.platform}/{_go_architecture()}\n"
         f"etcdkit release: {RELEASE}\n"
+        f"etcdkit HTTP/2: {choose_implementation()}\n"
     )
 
 

@@ -37,6 +37,7 @@ from etcdkit.proxy.grpc.watch import WatchProxy
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc.server import GrpcServer, ServerLimits
 from etcdkit.transport.http1.server import HttpServer
+from etcdkit.transport.http2.warning import warn_if_on_h2
 from etcdkit.transport.http_bridge import AsgiApp, BridgedGrpc, HttpBridge
 from etcdkit.transport.listener import PORT_MAX, Listener
 from etcdkit.transport.mux import Mux
@@ -83,6 +84,7 @@ class GrpcProxy:
 
     async def run(self) -> None:
         settings, log = self._settings, self._log
+        warn_if_on_h2(log)
         clients_tls = client_credentials(settings.client_tls, settings.self_signed, log)
         listener = _LateListener(*_split_address(settings.listen_address), self._loop)
         self._stack.callback(listener.close)

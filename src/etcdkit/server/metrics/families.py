@@ -21,6 +21,7 @@ from etcdkit.server.metrics.histogram import Histogram
 from etcdkit.server.metrics.source import DISK_BUCKETS, INDEX_COMPACTION_PAUSE_MS_BUCKETS
 from etcdkit.server.metrics.text_format import Kind, MetricValue
 from etcdkit.server.server import Server
+from etcdkit.transport.http2.server import IMPLEMENTATION
 
 GRPC_LABELS: Final = ("grpc_type", "grpc_service", "grpc_method")
 
@@ -178,6 +179,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     # Identity
     Family("etcd_server_id", "gauge", "This member's id, as a label.", lambda s: readers.identity(format_id(s.member_id)), ("server_id",)),
     Family("etcd_server_version", "gauge", "This member's version, as a label.", lambda s: readers.identity(s.settings.behavior.version), ("server_version",)),
+    Family("etcdkit_build_info", "gauge", "The HTTP/2 implementation, as a label: `nghttp2` if compiled, or `h2`, which is not for production.", lambda s: readers.identity(IMPLEMENTATION), ("http2",)),
     Family("etcdkit_release_info", "gauge", "The etcdkit release that this member runs, as a label.", lambda s: readers.identity(RELEASE), ("release",)),
     Family("etcd_cluster_version", "gauge", "The cluster's version, as a label.", lambda s: readers.identity(".".join(s.membership.version.split(".")[:2])), ("cluster_version",)),
     # gRPC, as in go-grpc-prometheus: every method with every code, also if the count is 0.

@@ -10,6 +10,7 @@ from etcdkit.base.log import close_logger
 from etcdkit.base.version import RELEASE
 from etcdkit.cli.etcd.start import EXIT_REFUSED, EXIT_USAGE, SHADOWED_ADVICE, SHADOWED_TEXT, EarlyExit, prepare
 from etcdkit.embed.v2_guard import is_v2_served
+from etcdkit.transport.http2.server import IMPLEMENTATION
 
 
 def refusal(capfd: pytest.CaptureFixture[str], arguments: list[str], variables: dict[str, str]) -> tuple[int, str]:
@@ -52,7 +53,7 @@ def test_the_printed_version_follows_behave_as(capfd, arguments, variables, vers
 
     printed = capfd.readouterr().out
     assert printed.startswith(f"etcd Version: {version}\n")
-    assert printed.splitlines()[4:] == [f"etcdkit release: {RELEASE}"]
+    assert printed.splitlines()[4:] == [f"etcdkit release: {RELEASE}", f"etcdkit HTTP/2: {IMPLEMENTATION}"]
 
 
 @pytest.mark.parametrize(
