@@ -84,6 +84,12 @@ class ServerConnection(Connection):
         """Unlike after h2's GOAWAY, the calls in flight go on."""
         self.queue(frames.build(frames.GOAWAY, last_stream_id.to_bytes(4) + error.to_bytes(4) + debug))
 
+    def release(self) -> None:
+        """Free the memory now. h2's table of its own methods is a reference cycle, and a member collects rarely."""
+        self._input.clear()
+        self.streams.clear()
+        vars(self).pop("_frame_dispatch_table", None)
+
     def feed(self, data: bytes) -> None:
         preface = data[: self._preface_left_bytes]
         if preface:

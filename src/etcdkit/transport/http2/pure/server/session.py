@@ -450,6 +450,7 @@ class ServerSession:
         self._closing_at = self._closing_at or monotonic()
         for call in self.open_calls():
             self.end_call(call, CONNECTION_LOST)
+        self.h2.release()
         self.endpoint.mark_dirty(self)
 
     # ---- for tests
