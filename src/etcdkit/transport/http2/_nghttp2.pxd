@@ -47,7 +47,7 @@ cdef class Endpoint:
     cdef bint server
     cdef dict methods
     cdef list base_headers
-    # Limits, see Endpoint.__init__ for what each bounds.
+    # Limits, see `limits.py` for what each bounds.
     cdef readonly size_t message_bytes_max, header_list_bytes_max, high_mark_bytes, low_mark_bytes
     cdef readonly int32_t stream_window_bytes, connection_window_bytes
     cdef readonly uint32_t streams_max, streams_announced

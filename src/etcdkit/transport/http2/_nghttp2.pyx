@@ -30,7 +30,6 @@ It holds no etcd logic: texts and codes of refused calls are decided by `hooks` 
 """
 
 import collections
-import re
 from time import perf_counter
 
 cimport cython
@@ -46,6 +45,8 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.flow import sizes
 from etcdkit.transport.gil import yield_to_threads
+from etcdkit.transport.http2 import limits
+from etcdkit.transport.http2.texts import peer_name, percent_encode
 
 cdef extern from "Python.h":
     int _PyBytes_Resize(PyObject **, Py_ssize_t) except -1
@@ -162,55 +163,44 @@ cdef enum:
     C_BAD_ENCODING = 7
     C_EXPIRED = 8
 
-# Resets of unanswered calls, as a burst and per second. During an outage a client may cancel all 16,384 open calls and their
-# successors, and again at each timeout. A flood is a hundred times faster; the work that it starts has its own limits.
-cdef uint64_t RESET_BURST = 32768
-cdef uint64_t RESET_RATE = 4096
+# The limits that both implementations share, as C values.
 cdef size_t CALL_BYTES = sizes.CALL_BYTES
 cdef size_t REQUEST_COPIES = sizes.REQUEST_COPIES
 cdef size_t RESPONSE_BYTES_MAX = sizes.RESPONSE_BYTES_MAX
 cdef size_t PROGRESS_BYTES = sizes.PROGRESS_BYTES
-# A client is prompt if a message that is larger than the buffers on its way took no longer than this.
-cdef size_t TIMED_BYTES_MIN = 512 * 1024
-cdef double PROMPT_SECONDS_MAX = 1.0
+cdef uint64_t RESET_BURST = limits.RESET_BURST
+cdef uint64_t RESET_RATE = limits.RESET_RATE
+cdef size_t TIMED_BYTES_MIN = limits.TIMED_BYTES_MIN
+cdef double PROMPT_SECONDS_MAX = limits.PROMPT_SECONDS_MAX
+cdef int32_t NARROW_WINDOW_BYTES = limits.NARROW_WINDOW_BYTES
+cdef int PING_STRIKES_MAX = limits.PING_STRIKES_MAX
+cdef double IDLE_PING_INTERVAL = limits.IDLE_PING_INTERVAL
+cdef double TURN_SECONDS_MAX = limits.TURN_SECONDS_MAX
+cdef double SHORT_TURN_SECONDS_MAX = limits.SHORT_TURN_SECONDS_MAX
+cdef double OFFENCES_FORGIVEN = limits.OFFENCES_FORGIVEN
+cdef Py_ssize_t FULL_READ_BYTES = limits.FULL_READ_BYTES
+cdef double BAD_COMPRESSION_COST = limits.BAD_COMPRESSION_COST
+cdef double TICK_SECONDS = limits.TICK_SECONDS
+cdef long WINDOW_UPDATES_FREE = limits.WINDOW_UPDATES_FREE
+cdef long WINDOW_UPDATES_PER_DATA = limits.WINDOW_UPDATES_PER_DATA
+cdef long WINDOW_UPDATES_PER_CALL = limits.WINDOW_UPDATES_PER_CALL
+cdef size_t UNSENT_FRAMES_MAX = limits.UNSENT_FRAMES_MAX
+cdef double BLOCKED_SECONDS_MAX = limits.BLOCKED_SECONDS_MAX
+cdef size_t SENT_BYTES_MAX = limits.SENT_BYTES_MAX
+cdef int SOCKET_UNSENT_BYTES = limits.SOCKET_UNSENT_BYTES
+cdef int CLIENT_VERSIONS_MAX = limits.CLIENT_VERSIONS_MAX
+cdef int VERSION_BYTES_MAX = limits.VERSION_BYTES_MAX
+cdef size_t SHARED_BYTES_MIN = limits.SHARED_BYTES_MIN
+
 # The largest DATA frame that we accept.
 cdef int32_t FRAME_BYTES_MAX = 16384
-# Enough for a keep-alive or a get.
-cdef int32_t NARROW_WINDOW_BYTES = 512
 # More than a connection has stream ids.
 cdef uint64_t UNLIMITED = 4_000_000_000
-# grpc-go: pings allowed in excess of the policy before the connection is ended.
-cdef int PING_STRIKES_MAX = 2
-# grpc-go: without open streams, pings must be this far apart.
-cdef double IDLE_PING_INTERVAL = 2 * 3600.0
-# How long the calls of one connection may be dispatched before other connections get their turn.
-cdef double TURN_SECONDS_MAX = 0.002
-cdef double SHORT_TURN_SECONDS_MAX = 0.00025
-cdef double OFFENCES_FORGIVEN = 10
-# The same for parsing. It takes about a microsecond per call, so this yields as many calls as a turn can dispatch.
+# As TURN_SECONDS_MAX, for parsing. It takes about a microsecond per call, so this yields as many calls as a turn can dispatch.
 cdef double PARSE_SECONDS_MAX = 0.00025
 cdef Py_ssize_t PARSED_PIECE_BYTES = 16384
-# A read of this size has filled its buffer: the loop would then read this socket up to 32 times before it serves others.
-cdef Py_ssize_t FULL_READ_BYTES = 128 * 1024
 # Calls of a lost connection that are freed in one turn.
 cdef Py_ssize_t FREED_AT_ONCE_MAX = 1024
-# The cost of a message that cannot be decompressed, in glitches: it may have taken milliseconds.
-cdef double BAD_COMPRESSION_COST = 25.0
-# Precision of deadlines: there is one timer per endpoint, and none per call.
-cdef double TICK_SECONDS = 0.05
-# WINDOW_UPDATE frames accepted without any progress, and additional ones per DATA frame sent (Envoy: 10) and per call:
-# grpcio opens the window of each call before there is a response.
-cdef long WINDOW_UPDATES_FREE = 1000
-cdef long WINDOW_UPDATES_PER_DATA = 10
-cdef long WINDOW_UPDATES_PER_CALL = 4
-# While the transport is paused: reading stops when this many control frames wait (grpc-go: 100), and the connection is
-# closed if that lasts so long.
-cdef size_t UNSENT_FRAMES_MAX = 1000
-cdef double BLOCKED_SECONDS_MAX = 60
-# After so many bytes for one connection the others get their turn: a fast reader could take tens of megabytes at once.
-cdef size_t SENT_BYTES_MAX = 256 * 1024
-# The limit of unsent bytes in a socket: a watch event would have to wait behind them. Without this they are megabytes.
-cdef int SOCKET_UNSENT_BYTES = 65536
 # Header fields that a connection remembers from one call to the next: the default size of HPACK's table.
 cdef size_t KEPT_FIELDS_BYTES_MAX = 4096
 
@@ -220,12 +210,6 @@ cpdef double monotonic() noexcept nogil:
     cdef timespec now
     clock_gettime(PYTHON_CLOCK, &now)
     return now.tv_sec + now.tv_nsec * 1e-9
-
-
-def percent_encode(str text):
-    """Return the text as a grpc-message: UTF-8, with everything outside of 0x20-0x7e, and '%', percent-encoded."""
-    cdef bytes raw = text.encode("utf-8", "replace")
-    return re.sub(rb"[^ -~]|%", lambda found: b"%%%02X" % ord(found[0]), raw)
 
 
 include "linger.pxi"

@@ -317,8 +317,8 @@ cdef int make_options() except -1:
         # nghttp2 keeps closed streams up to the announced number of streams.
         nghttp2_option_set_no_closed_streams(option, 1)
         nghttp2_option_set_max_outbound_ack(option, 1000)
-        nghttp2_option_set_max_settings(option, 32)
-        nghttp2_option_set_max_continuations(option, 16)
+        nghttp2_option_set_max_settings(option, limits.SETTINGS_MAX)
+        nghttp2_option_set_max_continuations(option, limits.CONTINUATIONS_MAX)
         # nghttp2's own limit counts every reset, also those of answered streams. Session.reset_received takes its place.
         nghttp2_option_set_stream_reset_rate_limit(option, UNLIMITED, UNLIMITED)
         # Newer versions count the data of cancelled calls as misbehaviour, and limit the frames that wait to be sent. Honest

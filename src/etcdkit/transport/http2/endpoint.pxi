@@ -2,8 +2,6 @@
 
 
 cdef bytes CLIENT_VERSION_HEADER = b"client-api-version"
-cdef int CLIENT_VERSIONS_MAX = 32          # etcd has had seven
-cdef int VERSION_BYTES_MAX = 32
 cdef bytes OTHER_VERSION = b"other"
 
 
@@ -66,15 +64,15 @@ cdef class Endpoint:
     """
 
     def __init__(self, loop, *, bint server, dict methods=None, hooks=None, budget=None, base_headers=(),
-                 size_t message_bytes_max=1572864 + 524288,   # etcd: --max-request-bytes and 512 KiB of overhead
-                 int32_t stream_window_bytes=32768,           # x 1000 half-sent uploads: 32 MiB
-                 int32_t connection_window_bytes=1 << 20,     # never in the way: it is returned at once
-                 uint32_t streams_max=16384,                  # open streams, about 1 KiB each; as many handlers of closed ones
+                 size_t message_bytes_max=limits.MESSAGE_BYTES_MAX,
+                 int32_t stream_window_bytes=limits.STREAM_WINDOW_BYTES,
+                 int32_t connection_window_bytes=limits.CONNECTION_WINDOW_BYTES,
+                 uint32_t streams_max=limits.STREAMS_MAX,
                  uint32_t streams_announced=4294967295,       # a lower limit of open streams
-                 size_t header_list_bytes_max=65536,          # decoded, 32 bytes a field added, as RFC 9113 counts
+                 size_t header_list_bytes_max=limits.HEADER_LIST_BYTES_MAX,
                  double ping_interval_min=5.0, bint ping_without_stream=False,
-                 double glitch_burst=500.0, double glitch_rate=50.0,
-                 size_t high_mark_bytes=65536, size_t low_mark_bytes=16384):
+                 double glitch_burst=limits.GLITCH_BURST, double glitch_rate=limits.GLITCH_RATE,
+                 size_t high_mark_bytes=limits.HIGH_MARK_BYTES, size_t low_mark_bytes=limits.LOW_MARK_BYTES):
         assert low_mark_bytes < high_mark_bytes
         assert stream_window_bytes >= 1024 and connection_window_bytes >= 65535
         self.loop = loop

@@ -2,8 +2,6 @@
 
 # The account gets whole multiples of this, rounded down. So a few small calls cost no call into Python.
 cdef size_t REPORTED_STEP_BYTES = 16384
-# A piece of this size is counted once, however many streams send it.
-cdef size_t SHARED_BYTES_MIN = 32768
 
 
 @cython.final

@@ -715,18 +715,6 @@ cdef bint wants_more(Stream call):
     return not call.closed or (call.gone and not call.error)
 
 
-def peer_name(transport):
-    """Return `ip:port`, `[ip6]:port`, or the name that a unix socket's client is bound to."""
-    address = transport.get_extra_info("peername")
-    if isinstance(address, tuple):
-        if address[0].startswith("::ffff:"):
-            # An IPv4 client on a dual-stack socket.
-            return f"{address[0][7:]}:{address[1]}"
-        return f"[{address[0]}]:{address[1]}" if ":" in address[0] else f"{address[0]}:{address[1]}"
-    # The client chooses this name: with a colon, it could pass for the address of another client.
-    return str(address or "@").replace(":", "_")
-
-
 cdef int socket_fd(transport):
     """Return the transport's file descriptor, or -1. It is only polled, never read."""
     connection = transport.get_extra_info("socket")
