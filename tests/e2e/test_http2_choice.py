@@ -57,7 +57,7 @@ def test_without_the_binding_a_member_and_a_proxy_serve_and_warn_once(without_bi
     for log_path in (member.log_path, proxy.log_path):
         [advice] = warnings_in(log_path)
         assert "libnghttp2" in advice and "pip" in advice and "[server]" in advice
-    assert run_version(without_binding, "").stdout.endswith("etcdkit HTTP/2: h2\n")
+    assert "etcdkit HTTP/2: h2" in run_version(without_binding, "").stdout.splitlines()
 
 
 def test_a_member_that_must_use_the_binding_does_not_start_without_it(without_binding):
@@ -74,7 +74,7 @@ def test_with_the_binding_only_the_variable_selects_h2(wanted, used, advice, tmp
         assert build_metric(member) == [f'etcdkit_build_info{{http2="{used}"}} 1']
 
     assert warnings_in(member.log_path) == advice
-    assert run_version(ours_binary("etcd"), wanted).stdout.endswith(f"etcdkit HTTP/2: {used}\n")
+    assert f"etcdkit HTTP/2: {used}" in run_version(ours_binary("etcd"), wanted).stdout.splitlines()
 
 
 @pytest.mark.parametrize("is_forked", [True, False])

@@ -48,15 +48,15 @@ def _section_text(section: str) -> str:
 
 
 def version_text(behave_as: str = AUTO) -> str:
-    """Return four lines with etcd's keys, then our own. These avoid "Version", which scripts search for."""
+    """Return four lines with etcd's keys, then ours, the release last. Ours avoid "Version", which scripts search for."""
     python = f"{sys.implementation.name}{sys.version.split()[0]}"
     return (
         f"etcd Version: {BEHAVIORS.get(behave_as, V3_5).version}\n"
         f"Git SHA: {GIT_SHA}\n"
         f"Go Version: none ({python})\n"
         f"Go OS/Arch: {sys.platform}/{_go_architecture()}\n"
-        f"etcdkit release: {RELEASE}\n"
         f"etcdkit HTTP/2: {choose_implementation()}\n"
+        f"etcdkit release: {RELEASE}\n"
     )
 
 

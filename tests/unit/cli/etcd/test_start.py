@@ -53,7 +53,7 @@ def test_the_printed_version_follows_behave_as(capfd, arguments, variables, vers
 
     printed = capfd.readouterr().out
     assert printed.startswith(f"etcd Version: {version}\n")
-    assert printed.splitlines()[4:] == [f"etcdkit release: {RELEASE}", f"etcdkit HTTP/2: {IMPLEMENTATION}"]
+    assert printed.splitlines()[4:] == [f"etcdkit HTTP/2: {IMPLEMENTATION}", f"etcdkit release: {RELEASE}"]
 
 
 @pytest.mark.parametrize(
