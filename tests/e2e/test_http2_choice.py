@@ -72,6 +72,9 @@ def test_a_member_that_must_use_the_binding_does_not_start_without_it(without_bi
 def test_with_the_binding_only_the_variable_selects_h2(wanted, used, advice, tmp_path):
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), environment={VARIABLE: wanted}) as member:
         assert build_metric(member) == [f'etcdkit_build_info{{http2="{used}"}} 1']
+        doctor = [ours_binary("etcdctl"), f"--endpoints={member.endpoint}", "--command-timeout=4m", "doctor"]
+        findings = subprocess.run(doctor, env=clean_environment(), capture_output=True, text=True, check=False).stdout
+        assert findings and ("serves HTTP/2 in pure Python" in findings) == (used == "h2")
 
     assert warnings_in(member.log_path) == advice
     assert f"etcdkit HTTP/2: {used}" in run_version(ours_binary("etcd"), wanted).stdout.splitlines()

@@ -20,7 +20,12 @@ PARTS = {
         for name in ("fields", "http2_client", "http_bridge", "server", "session", "session_budget", "turns")
     ],
     "attacks": ["tests/e2e/limits/test_http2_attacks.py", "tests/e2e/limits/test_garbage.py"],
-    "compat": ["tests/compat/etcdctl/test_real_etcdctl_on_ours.py"],
+    "compat": [
+        "tests/compat/etcdctl/test_real_etcdctl_on_ours.py",
+        "tests/compat/api/test_errors_real.py",
+        "tests/compat/api/test_limits_real.py",
+        "tests/compat/security/test_common_names_real.py",
+    ],
 }
 
 

@@ -237,3 +237,8 @@ def see_as(user: str, page: Page) -> None:
     page.type("input.mono", "/app/x")
     page.wait_text("may read")
     assert not page.problems
+
+
+def test_a_member_on_h2_is_marked(tmp_path, browser):
+    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), environment={"ETCDKIT_HTTP2": "h2"}) as etcd:
+        browser.open(f"{etcd.client_url}/dashboard/").wait_text("slow build (h2)")

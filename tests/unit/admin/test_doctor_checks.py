@@ -60,6 +60,8 @@ def syncs(fast, slow):
         ("history", {"etcd_debugging_mvcc_compact_revision": 45_000}, {}, False),
         ("disk", {"etcdkit_disk_free_bytes": 9, "etcdkit_defrag_needed_bytes": 10}, {}, True),
         ("disk", {"etcdkit_disk_free_bytes": 10, "etcdkit_defrag_needed_bytes": 10}, {}, False),
+        ("versions", {"etcdkit_build_info": {"h2": 1}}, {}, True),
+        ("versions", {"etcdkit_build_info": {"nghttp2": 1}}, {}, False),
         ("disk", {}, {}, False),
         ("disk", {"etcdkit_self_repair_unconfirmed": 1}, {}, True),
         ("disk", {"etcdkit_self_repair_unconfirmed": 0}, {}, False),

@@ -381,6 +381,10 @@ def check_versions(facts: ClusterFacts) -> Iterator[Finding]:
         if each.metric("etcdkit_installation_replaced"):
             text = f"The program files of {each.name} were replaced while it ran: restart this member."
             yield Finding(text, f"systemctl restart etcd  # on {each.name}; it cannot send snapshots or defragment")
+        if "h2" in each.metrics.get("etcdkit_build_info", {}):
+            text = f"Member {each.name} serves HTTP/2 in pure Python (h2), which is too slow for production."
+            command = f"journalctl -u etcd | grep 'HTTP/2 runs in pure Python'  # on {each.name}: follow that advice"
+            yield Finding(text, command)
 
 
 def check_certificates(facts: ClusterFacts) -> Iterator[Finding]:

@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from etcdkit.api.dashboard.calls import ClusterCalls, asks_for_login
 from etcdkit.api.dashboard.fields import Fields
-from etcdkit.api.dashboard.numbers import read_numbers, read_release
+from etcdkit.api.dashboard.numbers import read_http2, read_numbers, read_release
 from etcdkit.api.dashboard.quorum import (
     Voice,
     after_addition,
@@ -109,6 +109,7 @@ def _describe(
         "error": found.error,
         "version": status.version,
         "release": read_release(found.metrics),
+        "http2": read_http2(found.metrics),
         "size": status.dbSize,
         "in_use": status.dbSizeInUse,
         "quota": status.dbSizeQuota or int(numbers.get("quota", 0)),

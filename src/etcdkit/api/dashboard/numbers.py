@@ -1,4 +1,4 @@
-"""The numbers behind the page's lines, and the release, from the text of a member's /metrics.
+"""The numbers behind the page's lines, and the build, from the text of a member's /metrics.
 
 Counters and histograms grow for ever; the page computes rates and percentiles from the difference of two answers.
 """
@@ -27,11 +27,18 @@ _LINE: Final = re.compile(
     re.MULTILINE,
 )
 _RELEASE: Final = re.compile(r'^etcdkit_release_info\{release="([^"]+)"\} ', re.MULTILINE)
+_HTTP2: Final = re.compile(r'^etcdkit_build_info\{http2="([^"]+)"\} ', re.MULTILINE)
 
 
 def read_release(text: str) -> str:
     """Return the member's etcdkit release; empty for upstream, and for a release without that metric."""
     found = _RELEASE.search(text)
+    return found[1] if found else ""
+
+
+def read_http2(text: str) -> str:
+    """Return the member's implementation of HTTP/2; empty if it does not tell."""
+    found = _HTTP2.search(text)
     return found[1] if found else ""
 
 

@@ -48,7 +48,7 @@ def _section_text(section: str) -> str:
 
 
 def version_text(behave_as: str = AUTO) -> str:
-    """Return four lines with etcd's keys, then ours, the release last. Ours avoid "Version", which scripts search for."""
+    """Return four lines with etcd's keys, then ours. These avoid "Version", which scripts search for."""
     python = f"{sys.implementation.name}{sys.version.split()[0]}"
     return (
         f"etcd Version: {BEHAVIORS.get(behave_as, V3_5).version}\n"

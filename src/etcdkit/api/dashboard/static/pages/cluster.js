@@ -49,7 +49,9 @@ function membersTable(members) {
 function memberRow(member) {
   const isUp = !member.error;
   const isSlow = p99("fsync")(member.id).at(-1)?.[1] > SYNC_MS_MAX;
-  const warnings = isSlow ? [...member.alarms, "slow disk"] : member.alarms;
+  const warnings = [...member.alarms];
+  if (isSlow) warnings.push("slow disk");
+  if (member.http2 === "h2") warnings.push("slow build (h2)");
   const tone = !isUp ? "bad" : warnings.length ? "warn" : "good";
   const address = member.client_urls[0] ?? member.peer_urls[0] ?? "";
   const id = el("span", { class: "mono soft", title: "Member ID" }, member.id);
