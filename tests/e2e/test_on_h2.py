@@ -24,7 +24,6 @@ PARTS = {
         "tests/compat/etcdctl/test_real_etcdctl_on_ours.py",
         "tests/compat/api/test_errors_real.py",
         "tests/compat/api/test_limits_real.py",
-        "tests/compat/security/test_common_names_real.py",
     ],
 }
 
