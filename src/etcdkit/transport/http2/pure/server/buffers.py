@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 GRANTED_WINDOW_BYTES_MAX: Final = 1 << 30
 
 
-class StreamInput:
+class ReceivedBytes:
     """Bytes that no handler has got yet. The stream's window limits them, unless their first message has a grant."""
 
     def __init__(self, account: Account) -> None:
@@ -50,7 +50,7 @@ class StreamInput:
         self.held_bytes = held_bytes
 
 
-class StreamOutput:
+class UnsentBytes:
     """Pieces of messages. They are not copied, because many streams may send the same one."""
 
     def __init__(self) -> None:

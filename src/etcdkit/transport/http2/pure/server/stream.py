@@ -18,7 +18,7 @@ from etcdkit.base.errors import CANCELED, DEADLINE_EXCEEDED, UNKNOWN
 from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.flow.sizes import CALL_BYTES, PROGRESS_BYTES, REQUEST_COPIES
 from etcdkit.transport.http2 import limits, outcome
-from etcdkit.transport.http2.pure.server.buffers import StreamInput, StreamOutput
+from etcdkit.transport.http2.pure.server.buffers import ReceivedBytes, UnsentBytes
 from etcdkit.transport.http2.pure.server.methods import PureStreamMethod
 from etcdkit.transport.http2.pure.stream import PREFIX
 from etcdkit.transport.http2.texts import percent_encode
@@ -56,7 +56,7 @@ class ServerStream:
         self.is_gone = False  # the stream is closed
         self.is_running = False  # counted in `session.running`
         self.has_remote_end = False
-        self.input, self.output = StreamInput(self.accounts.calls), StreamOutput()
+        self.input, self.output = ReceivedBytes(self.accounts.calls), UnsentBytes()
         self._handler: StreamHandler | None = None
         self._claim: Claim | None = None  # for the message being received, and a unary request until its answer
         self._pending_bytes = 0  # of a unary call: its fixed cost, and its request unless `_claim` covers it
