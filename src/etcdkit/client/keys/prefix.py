@@ -25,6 +25,8 @@ PAGE_KEYS_FIRST: Final = 2
 PAGE_KEYS_MAX: Final = 256
 # Where the sizes are unknown. So many values of the largest default size, 1.5 MiB, fit a memory budget of 128 MiB.
 PAGE_KEYS_UNKNOWN: Final = 64
+# A folder with fewer keys gains nothing from a long page, which must end with the folder.
+LONG_FOLDER_KEYS_MIN: Final = 2 * PAGE_KEYS_UNKNOWN
 # To count so many keys costs a member about as much as to read a page.
 RANGE_KEYS_MAX: Final = 2048
 # A range of that size is split into at most so many parts. Keys are spread unevenly, so some of them are empty.
@@ -93,13 +95,16 @@ class ValueReader(PrefixReader[kv_pb2.KeyValue]):
 
     _folder = b""  # the innermost one with all keys of the last page
     _folder_keys = 0  # of the pages in a row that had this folder
+    _seems_long = False  # it follows a long folder, and its first page was full and had no subfolder
 
     def take(self, answer: rpc.RangeResponse) -> list[kv_pb2.KeyValue]:
         pairs = list(answer.kvs)
         keys = [pair.key for pair in pairs]
-        self._advance(answer, keys, keys[-1] + ZERO_BYTE if keys else self.start, 2 * len(keys))
         if answer.more:
             self._note_folder(keys)
+        self._folder_keys += sum(key.startswith(self._folder) for key in keys)
+        wanted = PAGE_KEYS_MAX if self._seems_long and len(keys) >= PAGE_KEYS_UNKNOWN else 2 * len(keys)
+        self._advance(answer, keys, keys[-1] + ZERO_BYTE if keys else self.start, wanted)
         self._limit_to_folder()
         return pairs
 
@@ -107,11 +112,14 @@ class ValueReader(PrefixReader[kv_pb2.KeyValue]):
         shared = commonprefix(keys) or b""
         folder = shared[: shared.rfind(b"/") + 1]
         if folder != self._folder:
+            is_flat = not any(b"/" in key[len(folder) :] for key in keys)
+            self._seems_long = is_flat and len(keys) >= PAGE_KEYS_UNKNOWN and self._folder_keys >= LONG_FOLDER_KEYS_MIN
             self._folder, self._folder_keys = folder, 0
-        self._folder_keys += len(keys)
 
     def _limit_to_folder(self) -> None:
-        known_keys = self._folder_keys if self.start.startswith(self._folder) else 0
-        self._limit = min(self._limit, max(known_keys // 2, PAGE_KEYS_UNKNOWN))
+        if not self.start.startswith(self._folder):
+            self._limit = min(self._limit, PAGE_KEYS_UNKNOWN)
+        elif not self._seems_long:
+            self._limit = min(self._limit, max(self._folder_keys // 2, PAGE_KEYS_UNKNOWN))
         if self._limit > PAGE_KEYS_UNKNOWN:
             self._ends.cut(prefix_end(self._folder))

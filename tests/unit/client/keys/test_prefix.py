@@ -62,7 +62,15 @@ def test_an_export_of_small_values_has_long_pages_and_counts_each_key_a_few_time
     assert reading.counted <= 12 * len(keys)
 
 
-@pytest.mark.parametrize("small", [[10], [510], [5000], [700, 30], [40, 40, 40]], ids=str)
+@pytest.mark.parametrize(("size", "requests_per_folder"), [(300, 2.5), (1000, 6.5)])
+def test_a_folder_after_a_long_one_gets_long_pages_at_once(size, requests_per_folder):
+    keys = make_keys(0, folders=6000 // size, size=size)
+    reading = Reading(ValueReader(b"/a/"), keys)
+    assert [pair.key for pair in reading.items] == keys
+    assert len(reading.pages) <= 10 + requests_per_folder * len(keys) / size
+
+
+@pytest.mark.parametrize("small", [[10], [510], [5000], [700, 30], [40, 40, 40], [700, 70], [700, 40, 40]], ids=str)
 def test_small_values_do_not_justify_a_long_page_in_the_next_folder(small):
     keys = [b"/a/%d/%04d" % (folder, number) for folder, size in enumerate(small) for number in range(size)]
     large = {b"/a/large/%04d" % number for number in range(300)}
