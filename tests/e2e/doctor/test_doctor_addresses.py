@@ -13,6 +13,7 @@ from tests.e2e.doctor.test_doctor import PATIENT, SPEED, ctl, executable, grpc_p
 from tests.e2e.doctor.test_doctor_advice import connect, examine, restart
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import free_port
 from tests.reference_cluster import start_reference_cluster
 from tests.soak.health import watching_health
 
@@ -70,9 +71,18 @@ def test_the_summary_for_a_lone_member_on_loopback():
         done = ctl(server, "doctor", SPEED, PATIENT)
         assert done.returncode == 1
         assert done.stdout.splitlines()[1] == (
-            "This is a single member on loopback. These warnings matter only in production: quorum, authentication."
+            "If this single member listens only on loopback, these warnings are for production: quorum, authentication."
         )
         assert report(server, ["quorum"], only("quorum"))["production_only"] == ["quorum"]
+
+
+def test_a_refused_connection_is_named():
+    closed = f"127.0.0.1:{free_port()}"
+    refused = f"connection refused: {closed}"
+    with Client(closed, timeout=1) as client:
+        assert refused in examine(client, "quorum")[0].text
+    with EtcdServer() as server, Client([server.endpoint, closed], timeout=2) as client:
+        wait_until(lambda: any(f"endpoint {closed}: {refused}" in each.text for each in examine(client, "members")))
 
 
 def test_an_election_during_the_survey_is_no_lost_quorum(monkeypatch):

@@ -24,6 +24,7 @@ from etcdkit.base.certificate_expiry import find_first_expiry
 from etcdkit.base.errors import AuthFailed, EtcdError, PermissionDenied, UserEmpty
 from etcdkit.base.ids import format_id
 from etcdkit.base.urls import is_unspecified
+from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
@@ -99,7 +100,7 @@ class Survey:
         if not lists:
             _raise_if_refused(list(errors.values()), AuthFailed)
             await asyncio.gather(*(self._read_without_list(each, is_proxy=each in proxies) for each in given))
-            facts.list_error = "; ".join(f"{each}: {error}" for each, error in errors.items())
+            facts.list_error = "; ".join(f"{each}: {explain(error)}" for each, error in errors.items())
             return
         if len({found.header.cluster_id for found in lists.values()}) > 1:
             ids = ", ".join(f"{each}: {format_id(found.header.cluster_id)}" for each, found in lists.items())
@@ -117,7 +118,7 @@ class Survey:
         advertised = {Endpoint(url).address for member in members for url in member.clientURLs}
         for each, error in errors.items():
             if Endpoint(each).address not in advertised:
-                facts.note_unchecked(f"the endpoint {each}: {error}", "members")
+                facts.note_unchecked(f"the endpoint {each}: {explain(error)}", "members")
 
     async def _read_without_list(self, endpoint: str, *, is_proxy: bool) -> None:
         """Ask the metrics. A login needs a quorum, and the refusal of a learner of 3.5 looks like a timeout."""
@@ -198,7 +199,7 @@ class Survey:
     def _describe_failure(self, each: MemberFacts, found: Answer | EtcdError) -> str:
         """Return why this is no answer of the member; nothing if it is one."""
         if isinstance(found, EtcdError):
-            return str(found)
+            return str(explain(found))
         identity = MemberIdentity(cluster_id=self._facts.cluster_id, member_id=each.member.ID)
         return identity.describe_mismatch(found.header)
 

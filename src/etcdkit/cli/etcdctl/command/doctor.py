@@ -61,7 +61,8 @@ def _format_text(found: Diagnosis) -> str:
         lines.append(f"{found.working_voters} of {found.voters} voters work; {found.may_fail} more may fail.")
     if found.production_only:
         names = ", ".join(found.production_only)
-        lines.append(f"This is a single member on loopback. These warnings matter only in production: {names}.")
+        # No request tells where a member listens, and many that listen everywhere advertise localhost.
+        lines.append(f"If this single member listens only on loopback, these warnings are for production: {names}.")
     for finding in found.findings:
         lines += [f"{_severity(finding)} ({finding.check}): {finding.text}", f"    {_command(finding)}"]
     return "\n".join(lines if found.findings else [*lines, "No problem found."])
