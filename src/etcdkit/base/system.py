@@ -324,6 +324,16 @@ def is_stopped(pid: int) -> bool:
     return True
 
 
+def is_mount_point(path: str | os.PathLike[str]) -> bool:
+    """Return whether something is mounted there. The fallback misses a bind mount from the parent's file system."""
+    real = os.fsencode(os.path.realpath(path))
+    escaped = re.sub(rb"[ \t\n\\]", lambda found: b"\\%03o" % ord(found[0]), real)
+    with suppress(OSError), open("/proc/self/mountinfo", "rb") as mounts:
+        if any(line.split(b" ")[4] == escaped for line in mounts):
+            return True
+    return os.path.ismount(real)
+
+
 def _read_output(*command: str) -> str:
     """The exit status is ignored: lsof and ps also fail if they only find nothing."""
     import subprocess

@@ -29,12 +29,14 @@ def test_the_wal_dir_may_be_a_mount_point(tmp_path):
 
 
 @pytest.mark.needs("namespaces")
-def test_a_restore_may_write_its_log_to_an_empty_mount_point(tmp_path):
+@pytest.mark.parametrize("mount", ["mount -t tmpfs tmpfs", "mkdir source && mount --bind source"], ids=["disk", "bind"])
+def test_a_restore_may_write_its_log_to_an_empty_mount_point(tmp_path, mount):
     with start_with_wal_dir(tmp_path, tmp_path / "wal") as cluster:
         cluster.ctl("snapshot", "save", str(tmp_path / "saved.db"))
     restore = f"{ours_binary('etcdutl')} snapshot restore saved.db --wal-dir=disk --data-dir"
-    script = f"mount -t tmpfs tmpfs disk && mkdir disk/lost+found && {restore} a && ls disk && ! {restore} b"
-    (tmp_path / "disk").mkdir()
+    script = f"{mount} disk && mkdir disk/lost+found && {restore} a && ls disk && ! {restore} b"
+    (tmp_path / "a disk").mkdir()
+    (tmp_path / "disk").symlink_to("a disk")
     command = ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
     assert done.returncode == 0 and ".wal" in done.stdout and 'wal-dir "disk" exists' in done.stderr

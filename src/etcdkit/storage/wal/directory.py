@@ -81,7 +81,7 @@ def _check_unused(folder: int) -> None:
 def is_empty_mount(directory: str | os.PathLike[str]) -> bool:
     """Return whether this is an unused disk. Unlike other directories, an operator cannot move it out of the way."""
     with suppress(OSError):
-        return os.path.ismount(os.path.realpath(directory)) and set(os.listdir(directory)) <= {RECOVERED_NAME}
+        return system.is_mount_point(directory) and set(os.listdir(directory)) <= {RECOVERED_NAME}
     return False
 
 

@@ -10,7 +10,7 @@ Rules
   * After a failed write or sync the log refuses all further use. The content of the page cache is then unknown, so
     nothing is retried: the member stops, and a restart reads what is really on disk.
   * Segments are created completely: preallocated as `0.tmp` or `1.tmp`, given their head, synced, renamed, and the
-    directory synced. A log is created in `<directory>.tmp` and renamed.
+    directory synced. So is the first one: a directory without segments is no log.
   * The segment that holds the oldest needed entry and all later ones are locked; `purge` removes only unlocked ones.
 
 Threads: the `encode` methods belong to the loop's thread; `persist`, `write`, `sync`, `release_lock_to`, `purge` and
