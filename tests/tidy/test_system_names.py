@@ -7,8 +7,8 @@ from tests.tidy.survey import name_of, source_files
 # Add a name only if it exists on macOS, and on conda-forge's Python, which is built for an old C library.
 PORTABLE = {
     "errno": """
-        EACCES EAGAIN EBADF EBUSY EDQUOT EEXIST EINPROGRESS EINVAL EIO ENODEV ENOSPC EPERM EPIPE EROFS ESPIPE
-        EWOULDBLOCK EXDEV
+        EACCES EAGAIN EBADF EBUSY EDQUOT EEXIST EINPROGRESS EINVAL EIO ENODEV ENOSPC ENOTEMPTY EPERM EPIPE EROFS
+        ESPIPE EWOULDBLOCK EXDEV
     """,
     "fcntl": "LOCK_EX LOCK_NB LOCK_SH flock",
     "mmap": "MAP_ANONYMOUS MAP_PRIVATE PAGESIZE mmap",
