@@ -3,7 +3,7 @@
     transport/http2/_nghttp2.pyx   by Cython: the binding to libnghttp2
     tools/compiled.toml            by mypyc, from the .py files as they are; with ETCDKIT_PURE=1 these run instead
 
-On Windows, and without a compiler or libnghttp2, pip builds neither: the result is the client and etcdctl, on h2.
+On Windows, and without a compiler or libnghttp2, pip builds neither: HTTP/2 then runs on h2, which is slower.
 ETCDKIT_NO_EXTENSIONS=1 forces that. tools/setup.sh sets it, and compiles in a step of its own, which keeps its results.
 ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/internals/design.md.
 """
@@ -61,7 +61,7 @@ def should_compile() -> bool:
         reason = f"etcdkit's server cannot be compiled: this machine lacks (Debian's names) {' '.join(missing)}"
         if "build_ext" in sys.argv:
             sys.exit(reason)
-        print(f"{reason}. Building only the client and etcdctl.", file=sys.stderr)
+        print(f"{reason}. Building without it: members run on h2, for tests only.", file=sys.stderr)
     return not missing
 
 
