@@ -82,6 +82,11 @@ class EtcdMember:
         return self._process is not None and self._process.poll() is None
 
     @property
+    def exit_code(self) -> int | None:
+        """How its process has ended (-9 for signal 9); None while it runs, and before the first start."""
+        return None if self._process is None else self._process.poll()
+
+    @property
     def can_answer(self) -> bool:
         """Whether it runs and is not paused."""
         return self.is_running and not self._is_paused
@@ -119,7 +124,7 @@ class EtcdMember:
         until = time.monotonic() + START_SECONDS_MAX
         while not (self._is_listening() and self._owns_port() and (not self.can_get_ready or self._answers())):
             if not self.is_running:
-                raise NotStarted(f"the member has ended with exit code {self._running.poll()}{self._end_of_log()}")
+                raise NotStarted(f"the member has ended with exit code {self.exit_code}{self._end_of_log()}")
             if time.monotonic() > until:
                 raise NotStarted(f"the member was not ready after {START_SECONDS_MAX:.0f} s{self._end_of_log()}")
             time.sleep(LOOK_SECONDS)

@@ -49,6 +49,10 @@ def run_command(arguments: Sequence[str]) -> int:
         from etcdkit.cli.etcd.proxy_command import run_proxy
 
         return run_proxy(arguments)
+    if len(arguments) > 1 and arguments[1] == "demo":
+        from etcdkit.testing.demo import run_demo
+
+        return run_demo(arguments[2:])
     try:
         prepared = prepare(arguments, os.environ)
     except EarlyExit as ended:
