@@ -28,7 +28,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from etcdkit.base.duration import format_duration
-from etcdkit.base.log_output import LogPipe, LogRotation, open_outputs
+from etcdkit.base.log_output import LogPipe, LogRotation, Output, open_outputs
 
 DEBUG: Final = logging.DEBUG
 INFO: Final = logging.INFO
@@ -121,6 +121,13 @@ def close_logger(logger: logging.Logger) -> None:
         handler.close()
 
 
+def write_beside_log(logger: logging.Logger, text: bytes, output: Output) -> None:
+    """Write a text that is no part of the log to `output`, after all that was logged so far. It does not wait."""
+    for handler in logger.handlers:
+        if isinstance(handler, LineHandler):
+            handler.write_beside(text, output)
+
+
 def _new_logger(name: str, level: int, handler: logging.Handler) -> logging.Logger:
     logger = logging.Logger(name, level)
     logger.addHandler(handler)
@@ -183,6 +190,9 @@ class LineHandler(logging.Handler):
         except Exception:
             # An error in formatting must not stop the member.
             self.handleError(record)
+
+    def write_beside(self, text: bytes, output: Output) -> None:
+        self._pipe.write_beside(text, output)
 
     def close(self) -> None:
         self._pipe.close()

@@ -137,7 +137,7 @@ class LogPipe:
 
     def __init__(self, outputs: Sequence[Output], *, queued_lines_max: int = QUEUED_LINES_MAX) -> None:
         self._outputs = list(outputs)
-        self._queue: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
+        self._queue: queue.SimpleQueue[tuple[bytes, Sequence[Output]] | None] = queue.SimpleQueue()
         self._queued_lines_max = queued_lines_max
         self._dropped_lines = 0
         self._is_closed = False
@@ -155,8 +155,12 @@ class LogPipe:
         if self._dropped_lines:
             dropped, self._dropped_lines = self._dropped_lines, 0
             note = {"level": "warn", "msg": "log lines were dropped: the output was too slow", "dropped-lines": dropped}
-            self._queue.put(json.dumps(note, separators=(",", ":")).encode() + b"\n")
-        self._queue.put(line)
+            self._queue.put((json.dumps(note, separators=(",", ":")).encode() + b"\n", self._outputs))
+        self._queue.put((line, self._outputs))
+
+    def write_beside(self, text: bytes, output: Output) -> None:
+        """Write to `output` alone, after the lines that are queued."""
+        self._queue.put((text, [output]))
 
     def close(self) -> None:
         if self._is_closed:
@@ -171,8 +175,9 @@ class LogPipe:
             output.close()
 
     def _write_all(self) -> None:
-        while (line := self._queue.get()) is not None:
-            for output in self._outputs:
+        while (queued := self._queue.get()) is not None:
+            line, outputs = queued
+            for output in outputs:
                 try:
                     output.write(line)
                 except OSError:

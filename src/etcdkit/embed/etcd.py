@@ -101,6 +101,11 @@ class Etcd:
         """Return `host:port` (the real port if 0 was requested) or `unix://...` of each client listener."""
         return self._listeners.client_endpoints
 
+    @property
+    def dashboard_urls(self) -> list[str]:
+        """Return the addresses at which a browser on this machine opens the dashboard; none before `start`."""
+        return list(self._listeners.dashboard_urls)
+
     async def start(self) -> None:
         """Recover, become ready and listen.
 
@@ -290,14 +295,19 @@ async def serve(
     on_ready: Callable[[], None],
     until: asyncio.Event,
     watch: Callable[[Pauses], AbstractContextManager[object]] = nullcontext,
+    greet: Callable[[Etcd], None] | None = None,
 ) -> None:
     """Run a member until `until` is set. `watch` may report further pauses while it serves.
+
+    `greet` is called with the member, after `on_ready`.
 
     Raise the error that stopped it before that: StorageError, OSError, InvariantError, MemberRemoved.
     """
     etcd = Etcd(config, log)
     await etcd.start()
     on_ready()
+    if greet is not None:
+        greet(etcd)
     stopping = asyncio.ensure_future(until.wait())
     failing = asyncio.ensure_future(etcd.wait_failed())
     try:

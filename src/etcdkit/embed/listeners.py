@@ -18,6 +18,7 @@ from contextlib import asynccontextmanager
 
 from etcdkit.base.log import log_error, log_info
 from etcdkit.base.urls import Url, parse_url
+from etcdkit.embed.dashboard_url import find_dashboard_url
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_dashboard
 from etcdkit.embed.tls import MemberTls
@@ -34,6 +35,7 @@ class Listeners:
         self._loop = loop
         self._all: list[Listener] = []  # One entry for each URL.
         self._muxes: list[Mux] = []
+        self.dashboard_urls: list[str] = []  # Known once clients are served.
 
     @property
     def client_endpoints(self) -> list[str]:
@@ -171,6 +173,8 @@ class Listeners:
         http_urls = config.listen_client_http_urls or config.listen_client_urls
         for url, listener in zip(http_urls, self._of_clients[-len(http_urls) :], strict=True):
             log_dashboard(self._log, config, parse_url(url), listener.port)
+            if dashboard_url := find_dashboard_url(config, parse_url(url), listener.port):
+                self.dashboard_urls.append(dashboard_url)
         log_info(self._log, "ready to serve client requests")
         for url in (*config.listen_client_urls, *config.listen_client_http_urls):
             if parse_url(url).is_secure:

@@ -14,6 +14,7 @@ import signal
 import sys
 import traceback
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Final, NoReturn
 
 from etcdkit.base.invariant import MemberRemoved, StorageError
@@ -120,12 +121,13 @@ async def _serve(config: Config, log: logging.Logger, *, on_ready: Callable[[], 
     """Run the member, or the v2 proxy: if requested, or as --discovery-fallback if the cluster is full."""
     if not config.is_proxy:
         from etcdkit.cli.etcd.crash_report import report_crashes
+        from etcdkit.cli.etcd.greeting import greet
         from etcdkit.cli.etcd.watchdog import watch_loop
         from etcdkit.embed.etcd import serve
 
         report_crashes(config.data_path, config.wal_path)
         try:
-            await serve(config, log, on_ready=on_ready, until=until, watch=watch_loop)
+            await serve(config, log, on_ready=on_ready, until=until, watch=watch_loop, greet=partial(greet, log))
             return
         except DiscoveryFailed as error:
             if error.reason != FULL or not config.falls_back_to_proxy:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from etcdkit.base.version import CLUSTER_VERSION, VERSION
+from etcdkit.base.version import CLUSTER_VERSION, RELEASE, VERSION
 from etcdkit.cli.common.flags import BOOL, STRING, STRINGS, CommandFlag
 from etcdkit.cli.common.session import CommandSession
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
@@ -16,6 +16,25 @@ from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of, inherited_flag
 
 API_VERSION: Final = CLUSTER_VERSION.rpartition(".")[0]
 TAB_COLUMNS: Final = 8
+# VERSION stays the one of etcd, which scripts compare.
+INTRODUCTION: Final = (
+    f"This is the etcdctl of etcdkit {RELEASE}. For example:",
+    "  etcdctl put greeting hello",
+    "  etcdctl get greeting",
+    "  etcdctl --endpoints=127.0.0.1:2379 endpoint status -w table",
+    "  etcdctl help watch",
+)
+GROUPS: Final = {
+    "Keys": ("put", "get", "del", "ls", "txn", "watch", "history"),
+    "Leases, locks and elections": ("lease", "lock", "elect"),
+    "Copying keys": ("export", "import", "make-mirror"),
+    "Members": ("member", "endpoint", "move-leader"),
+    "Maintenance": ("alarm", "compaction", "defrag", "downgrade"),
+    "Backups": ("snapshot",),
+    "Access": ("auth", "user", "role"),
+    "Diagnosis": ("doctor", "dashboard", "top", "usage", "check"),
+    "This program": ("help", "options", "completion", "version"),
+}
 
 
 def run(session: CommandSession) -> None:
@@ -38,7 +57,10 @@ def usage_text(path: list[Command]) -> str:
         lines += ["", "VERSION:", f"\t{VERSION}"]
     if command.children:
         lines += ["", "API VERSION:", f"\t{API_VERSION}", "", ""]
-        lines += ["COMMANDS:", *_align([(name, text) for name, text in _commands(command)], first_tabs=1)]
+    if command is ROOT:
+        lines += ["DESCRIPTION:", *("\t" + line for line in INTRODUCTION), "", "COMMANDS:", *_grouped_commands()]
+    elif command.children:
+        lines += ["COMMANDS:", *_align(list(_commands(command)), first_tabs=1)]
     if command.details:
         lines += ["", "DESCRIPTION:", *("\t" + line for line in command.details.split("\n"))]
     if command is ROOT:
@@ -53,6 +75,17 @@ def _usage_line(path: list[Command]) -> str:
     names = " ".join(part.name for part in path)
     flags = "[flags]" if path[-1].shows_flags else ""
     return " ".join(part for part in (names, path[-1].arguments, flags) if part)
+
+
+def _grouped_commands() -> list[str]:
+    """Return all commands below the titles of their groups. As upstream, only a command's line begins with a tab."""
+    aligned = _align(list(_commands(ROOT)), first_tabs=1)
+    lines = []
+    for title, names in GROUPS.items():
+        lines += ["", f"  {title}:"]
+        for name in names:
+            lines += [line for line in aligned if line.split()[0] == name]
+    return lines[1:]
 
 
 def _commands(command: Command) -> Iterable[tuple[str, str]]:

@@ -1,0 +1,43 @@
+"""The three plain lines with which a member ends its start, if standard error is a terminal. No log contains them."""
+
+from __future__ import annotations
+
+import logging
+import os
+import shlex
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from etcdkit.base.go_text import to_bytes
+from etcdkit.base.log import write_beside_log
+from etcdkit.base.log_output import STDERR, StreamOutput
+from etcdkit.base.urls import parse_url
+from etcdkit.embed.settings.config import CLIENT_URL_DEFAULT, Config
+
+if TYPE_CHECKING:
+    from etcdkit.embed.etcd import Etcd
+
+
+def greet(log: logging.Logger, etcd: Etcd) -> None:
+    if os.isatty(STDERR):
+        write_beside_log(log, to_bytes(greeting_text(etcd.config, etcd.dashboard_urls)), StreamOutput(STDERR))
+
+
+def greeting_text(config: Config, dashboard_urls: Sequence[str]) -> str:
+    # The advertised URL, because a certificate is made for that name.
+    endpoint = (config.advertise_client_urls or config.listen_client_urls)[0]
+    etcdctl = shlex.join(_etcdctl(config, endpoint))
+    dashboard = dashboard_urls[0] if dashboard_urls else f"run {etcdctl} dashboard"
+    return f"etcdkit is ready at {endpoint}\nDashboard: {dashboard}\nTry: {etcdctl} put greeting hello\n"
+
+
+def _etcdctl(config: Config, endpoint: str) -> list[str]:
+    """Return the words with which etcdctl reaches the member. Only the user knows the files of a client."""
+    words = ["etcdctl"]
+    if endpoint != CLIENT_URL_DEFAULT:
+        words.append(f"--endpoints={endpoint}")
+    if parse_url(endpoint).is_secure:
+        words.append("--cacert=FILE" if config.cert_file else "--insecure-skip-tls-verify")  # else --auto-tls
+        if config.client_cert_auth or config.trusted_ca_file:
+            words += ["--cert=FILE", "--key=FILE"]
+    return words
