@@ -26,6 +26,7 @@ ELSEWHERE: Final = {
     "python docs/develop/python.md": "compat/client/test_python_client.py",
     "python docs/develop/web.md": "clients/test_web_servers.py",
     "python docs/develop/testing.md": "e2e/client/test_testing.py",
+    "sh docs/develop/testing.md": "clients/test_testing_recipes.py",
     "sh docs/deploy/discovery.md": "compat/discovery/test_discovery_service_real.py",
     "sh docs/deploy/helm.md": "deploy/test_chart.py",
     "sh docs/deploy/statefulset.md": "deploy/test_statefulset.py",

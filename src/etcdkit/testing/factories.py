@@ -9,6 +9,7 @@ secure_etcd = factories.etcd("secure_server")
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import closing
 from importlib import import_module
@@ -63,15 +64,35 @@ def etcd_server(
 
 
 def _make(kind: type[AnyServed], request: pytest.FixtureRequest, **settings: Any) -> AnyServed:
-    """Return an etcd that runs the program of `--etcd-exec`. Fail with one line if libraries are missing."""
+    """Return an etcd that runs the program that `describe_program` names. Fail with one line if there is none."""
+    from etcdkit.testing.installed import find_on_path, needs_another_etcd
     from etcdkit.testing.served import NotInstalled
 
+    executable, alternative = request.config.getoption(EXECUTABLE_OPTION), ""
+    if not executable and needs_another_etcd():
+        if installed := find_on_path():
+            executable = installed.path
+        else:
+            alternative = ", or put a working etcd on the PATH"
     try:
-        return kind(executable=request.config.getoption(EXECUTABLE_OPTION), **settings)
+        return kind(executable=executable, **settings)
     except NotInstalled as error:
-        advice = str(error)
+        advice = f"{error}{alternative}"
     # Not above, where pytest would show the first error, too.
     pytest.fail(advice, pytrace=False)
+
+
+def describe_program(config: pytest.Config) -> str:
+    """Return which program the fixtures start."""
+    from etcdkit.base.version import RELEASE
+    from etcdkit.testing.installed import find_on_path, needs_another_etcd
+
+    if executable := config.getoption(EXECUTABLE_OPTION):
+        return f"{executable} ({EXECUTABLE_OPTION})"
+    if needs_another_etcd():
+        installed = find_on_path()
+        return f"{installed.title}, {installed.path}" if installed else "none in this environment, or on the PATH"
+    return "none on Windows" if sys.platform == "win32" else f"etcdkit {RELEASE}, in this environment"
 
 
 def worker_of(config: pytest.Config) -> str:

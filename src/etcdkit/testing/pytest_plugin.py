@@ -67,6 +67,14 @@ def pytest_fixture_setup(request: pytest.FixtureRequest) -> Generator[None, Any,
         left_open.of_wider_fixtures.update(left_open.list_open() - earlier)
 
 
+def pytest_report_header(config: pytest.Config) -> str:
+    """Say which etcd the tests get."""
+    program = factories.describe_program(config)
+    if config.getoption(factories.ENDPOINTS_OPTION):  # not shown: they may contain a password
+        return f"etcd: the one at {factories.ENDPOINTS_OPTION}; for fixtures with their own members: {program}"
+    return f"etcd: {program}"
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the options of `pytest --help`."""
     group = parser.getgroup("etcd", "tests with etcd")

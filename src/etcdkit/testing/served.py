@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import tempfile
 from collections.abc import Sequence
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Final, Generic, Self, TypeVar
 
@@ -24,7 +25,7 @@ AnyMember = TypeVar("AnyMember", bound=EtcdMember)
 
 
 class NotInstalled(RuntimeError):
-    """The libraries of a server are missing. The text is the line that `etcd` prints then."""
+    """A library is missing. The text is one line that says what to install."""
 
 
 class Served(Access, Generic[AnyMember]):
@@ -44,6 +45,8 @@ class Served(Access, Generic[AnyMember]):
         advice = "" if executable and sys.platform != "win32" else advice_before("etcd")
         if advice:
             raise NotInstalled(advice)
+        if tls and find_spec("cryptography") is None:
+            raise NotInstalled("tls=True needs a library to make certificates: pip install cryptography")
         self._executable = executable
         self._flags = tuple(flags)
         self._has_tls = tls

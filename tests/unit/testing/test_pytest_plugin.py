@@ -7,9 +7,13 @@ import sys
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 
+import pytest
+
 from etcdkit import Client
+from etcdkit.base.version import RELEASE
 from etcdkit.testing import EtcdServer
 from tests.patience import PATIENCE_SECONDS
+from tests.reference import reference_binary
 
 SCRIPT = """
 import sys
@@ -65,23 +69,55 @@ def test_workers_share_a_running_etcd(tmp_path: Path, etcd_server: EtcdServer, e
     assert [kv.key for kv in etcd.rpc.kv.get(b"", prefix=True).kvs] == [b"met/gw0", b"met/gw1"]
 
 
-WITHOUT_LIBRARIES = """
-import sys
-sys.modules["lmdb"] = None
+USES_ETCD = """
+from pathlib import Path
 
-def test_it(etcd):
-    pass
+def test_it(etcd, etcd_server):
+    etcd.put("a", "1")
+    print("runs", Path(f"/proc/{etcd_server.member.pid}/exe").resolve())
 """
 
 
-def test_one_line_says_what_to_install(tmp_path: Path) -> None:
-    done = run_pytest(tmp_path, WITHOUT_LIBRARIES)
+def hide(folder: Path, library: str) -> None:
+    (folder / "conftest.py").write_text(f"import sys; sys.modules[{library!r}] = None")
 
-    assert (
-        done.stdout.count("\netcd needs the libraries of a server: pip install '.[server]' in a checkout of etcdkit\n")
-        == 1
-    )
+
+def test_one_line_says_what_to_install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    hide(tmp_path, "lmdb")
+    monkeypatch.setenv("PATH", str(tmp_path))
+
+    done = run_pytest(tmp_path, USES_ETCD)
+
+    advice = "pip install '.[server]' in a checkout of etcdkit, or put a working etcd on the PATH"
+    assert done.stdout.count(f"\netcd needs the libraries of a server: {advice}\n") == 1
+    assert "\netcd: none in this environment, or on the PATH\n" in done.stdout
     assert "lmdb" not in done.stdout
+
+
+def test_without_the_libraries_the_first_working_etcd_on_the_path_runs(tmp_path, monkeypatch):
+    hide(tmp_path, "lmdb")
+    folders = {"fails": "#!/bin/sh\nexit 1", "other": "#!/bin/sh\necho hello", "broken": "#!/nonexistent"}
+    for name, script in folders.items():
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "etcd").write_text(script)
+        (tmp_path / name / "etcd").chmod(0o755)
+    upstream = reference_binary("etcd")
+    monkeypatch.setenv("PATH", ":".join([*(str(tmp_path / name) for name in folders), str(upstream.parent)]))
+    monkeypatch.setenv("ETCD_VERSION", "v3.5.1")
+
+    done = run_pytest(tmp_path, USES_ETCD, "-s")
+
+    assert f"\netcd: upstream etcd 3.5.1, {upstream}\n" in done.stdout
+    assert f"runs {upstream.resolve()}\n" in done.stdout and "1 passed" in done.stdout
+
+
+def test_with_the_libraries_the_path_does_not_matter(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(reference_binary("etcd").parent))
+
+    done = run_pytest(tmp_path, USES_ETCD, "-s")
+
+    assert f"\netcd: etcdkit {RELEASE}, in this environment\n" in done.stdout
+    assert f"runs {Path(sys.executable).resolve()}\n" in done.stdout and "1 passed" in done.stdout
 
 
 OWN_CLIENT = """

@@ -72,6 +72,13 @@ def test_our_etcd_needs_the_libraries_of_a_server(monkeypatch: pytest.MonkeyPatc
     EtcdServer(executable="/usr/bin/etcd")
 
 
+def test_tls_with_another_etcd_names_the_library_that_it_needs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "cryptography", None)
+
+    with pytest.raises(NotInstalled, match="pip install cryptography$"):
+        EtcdServer(executable="/usr/bin/etcd", tls=True)
+
+
 def test_alarms_and_v2_keys_do_not_reach_the_next_test() -> None:
     def ask_v2(verb: str) -> int:
         connection = HTTPConnection(server.endpoint)

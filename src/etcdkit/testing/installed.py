@@ -1,0 +1,59 @@
+"""Finds the etcd that the pytest plugin starts in an environment without the libraries of a server."""
+
+from __future__ import annotations
+
+import functools
+import os
+import re
+import shutil
+import subprocess
+import sys
+from dataclasses import dataclass
+from importlib.util import find_spec
+from typing import Final
+
+from etcdkit.cli.programs import SERVER_LIBRARIES
+
+# Only ends a program that hangs.
+VERSION_SECONDS: Final = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class InstalledEtcd:
+    path: str
+    title: str  # such as "upstream etcd 3.5.1"
+
+
+def needs_another_etcd() -> bool:
+    """Return whether this environment lacks the extra `server`, and could start another program instead."""
+    return sys.platform != "win32" and any(find_spec(name) is None for name in SERVER_LIBRARIES)
+
+
+@functools.cache
+def find_on_path() -> InstalledEtcd | None:
+    """Return the first `etcd` on the PATH that runs. This environment's own comes first there, and does not run."""
+    for folder in os.get_exec_path():
+        path = shutil.which("etcd", path=folder)
+        if path and (title := _read_title(path)):
+            return InstalledEtcd(os.path.abspath(path), title)
+    return None
+
+
+def _read_title(path: str) -> str:
+    """Return what the program says that it is; empty if it is no etcd, or fails."""
+    # As for a member: a variable such as ETCD_VERSION would be taken for a flag.
+    environment = {name: text for name, text in os.environ.items() if not name.startswith("ETCD_")}
+    try:
+        printed = subprocess.check_output(
+            [path, "--version"],
+            stdin=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            env=environment,
+            timeout=VERSION_SECONDS,
+        ).decode(errors="replace")
+    except (OSError, subprocess.SubprocessError):
+        return ""
+    if release := re.search(r"^etcdkit release: (\S+)", printed, re.MULTILINE):
+        return f"etcdkit {release[1]}"
+    version = re.search(r"^etcd Version: (\S+)", printed, re.MULTILINE)
+    return f"upstream etcd {version[1]}" if version else ""
