@@ -8,15 +8,15 @@ from __future__ import annotations
 import logging
 import os
 import sys
-from ipaddress import ip_address
 
 import google_crc32c
 
 from etcdkit.base import system
 from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.base.passwords import hide_url_password
-from etcdkit.base.urls import Url, is_address, join_host_port
+from etcdkit.base.urls import Url
 from etcdkit.base.version import GIT_SHA, RELEASE
+from etcdkit.embed.dashboard_url import find_dashboard_url
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
 from etcdkit.embed.settings.config import Config
 from etcdkit.transport.http2.warning import warn_if_on_h2
@@ -117,16 +117,8 @@ def log_serving(log: logging.Logger, config: Config, *, local_member_id: str) ->
 
 def log_dashboard(log: logging.Logger, config: Config, url: Url, port: int) -> None:
     """Log the dashboard's address at a listener for HTTP, if a browser on this machine can open it there."""
-    if config.enable_dashboard == "false" or url.is_socket:
-        return
-    host = url.hostname
-    if is_address(host):
-        address = ip_address(host)
-        if address.is_unspecified:
-            host = "127.0.0.1" if address.version == 4 else "::1"
-        elif config.enable_dashboard == "loopback" and not address.is_loopback:
-            return
-    log_info(log, "serving the dashboard", url=f"{url.scheme}://{join_host_port(host, port)}/dashboard/")
+    if dashboard_url := find_dashboard_url(config, url, port):
+        log_info(log, "serving the dashboard", url=dashboard_url)
 
 
 def log_closing(log: logging.Logger, config: Config) -> None:

@@ -25,6 +25,9 @@ USAGE: Final = """Usage:
   etcd --config-file FILE
     Run a member with the settings of a YAML or JSON file. All other flags and variables are then ignored.
 
+  etcd demo [--members N]
+    Run a throwaway cluster on this machine, until Ctrl-C.
+
   etcd gateway
     Run a TCP proxy in front of a cluster.
 
