@@ -240,7 +240,8 @@ def test_version_keys_are_the_same(tmp_path: Path) -> None:
     real = _execute([str(reference_binary("etcd")), "--version"], {}, tmp_path).stdout.splitlines()
     ours = _execute([*_our_command(), "--version"], {}, tmp_path).stdout.splitlines()
 
-    assert [line.partition(": ")[0] for line in ours[:-1]] == [line.partition(": ")[0] for line in real]
+    upstream_keys = [line.partition(": ")[0] for line in real]
+    assert [line.partition(": ")[0] for line in ours] == [*upstream_keys, "etcdkit HTTP/2", "etcdkit release"]
     assert ours[0] == "etcd Version: 3.5.33"
 
 
