@@ -11,7 +11,8 @@ If a snapshot was received from a leader (its record is beyond the commit), the 
 holds that very entry; raft did the same when the snapshot came. The record takes effect with the hard state that
 commits the snapshot, or with the entry after the snapshot, which 3.5 members write before that state. If neither
 follows, the record is left over from a crash, and the entries before it stay, because other members count on them. The
-same holds if the log continues with entries that the snapshot would cover.
+same holds if the log continues with entries that the snapshot would cover. The record of an older snapshot has no
+effect if it is before the first entry that is read: an earlier segment may hold that entry, as after a self-repair.
 
 A log written by Go's `etcdctl backup` begins right after the snapshot, and records the snapshot at its end.
 
@@ -187,11 +188,18 @@ class Replay:
         self.last_saved_index = max(self.last_saved_index, index)
         if not index:
             self.last_index = self.last_index or 0
+        elif self._is_before_first_entry(index):
+            return
         elif index > self.hard_state.commit and self._find_term(index) != snapshot.term:
             if self.last_index is None:  # a purged log does not begin at index 1
                 self._go_on_after(snapshot)
             else:
                 self._received = snapshot
+
+    def _is_before_first_entry(self, index: int) -> bool:
+        """Return whether the index is before the start, and in a segment that is not read."""
+        is_unread = self.last_index is None or (bool(self._terms) and index < self._terms[0][0])
+        return index < self.start.index and is_unread
 
     def _find_term(self, index: int) -> int | None:
         """Return the term of the entry at `index`, or None if the log is not known to hold it."""

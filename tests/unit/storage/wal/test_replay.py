@@ -92,6 +92,17 @@ def test_a_log_that_was_purged_begins_where_its_first_segment_does() -> None:
     assert contents.entries == entries(56, 60)
 
 
+@pytest.mark.parametrize("before", [[], entries(27, 30, term=2)], ids=["first record", "after entries"])
+@pytest.mark.parametrize("first", [31, 26], ids=["the tail stays", "the tail is replaced"])
+def test_an_older_snapshot_may_have_its_entry_in_an_earlier_segment(before, first):
+    """A self-repair records a snapshot behind the uncommitted entries that it keeps."""
+    start = WalSnapshot(33, 4)
+    repair = [WalSnapshot(25, 2), HardState(4, 0, 25)]
+    later = [*entries(first, 35, term=4), HardState(4, 0, 33), start]
+
+    assert replayed(b"m", HardState(2, 9, 24), *before, *repair, *later, start=start).entries == entries(34, 35, term=4)
+
+
 @pytest.mark.parametrize(
     ("text", "records"),
     [
