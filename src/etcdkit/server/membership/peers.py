@@ -93,7 +93,11 @@ class Peers:
     def is_removed(self, member_id: int) -> bool:
         """Whether a member was removed, and may be told so. A member that has failed tells nothing."""
         is_removed = self._membership.is_removed(member_id) and self._removals.may_tell(member_id)
-        return is_removed and not self._raft_loop.has_failed
+        return is_removed and not self._raft_loop.has_failed and not self._is_learner_of_one_voter()
+
+    def _is_learner_of_one_voter(self) -> bool:
+        voters = [member.id for member in self._membership.get_members() if not member.is_learner]
+        return len(voters) == 1 and voters != [self._member_id]
 
     def may_run_upstream(self) -> bool:
         """Return whether any other member is not known to run etcdkit."""

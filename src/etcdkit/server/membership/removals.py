@@ -5,6 +5,9 @@ removal yet, and count its vote. Raft writes a new commit index only with the ne
 forgets the last ones; therefore the commit of a removal is written to the WAL at once, and the removed member is told
 after that.
 
+If only one voter stays, only that voter tells. It needs the removed member to commit anything until it knows of the
+removal, and a learner may know earlier. Of three or more voters, those that stay are a quorum anyway.
+
 Etcd's members end by themselves, a second after they have learned of their removal. If one of the others is down at
 that moment, or loses power, the rest may never find a leader.
 """

@@ -98,3 +98,23 @@ def test_a_removal_survives_a_power_failure_only_because_its_commit_is_written(m
     monkeypatch.setattr(Removals, "on_applied", lambda *_: None)
 
     assert "no leader after the power failure" in ScriptedRun(power_fails_everywhere_after_a_removal, seed).find_fault()
+
+
+@script(members=2)
+def a_learner_knows_of_the_removal_before_the_last_voter(run):
+    leader, voter = run.wait_idle()
+    run.cluster.add_member(leader, is_learner=True)
+    run.wait(lambda: len(run.cluster.processes) == 3)
+    [learner] = set(run.wait_idle()) - {leader, voter}
+    index = leader.server.raft.last_index + 1
+    with run.holding(lambda message: message.to == voter.member_id and message.commit >= index):
+        leader.server.raft.propose_conf_change(remove_change(leader.member_id))  # without a handover, as upstream does
+        leader.server.raft_loop.schedule()
+        run.wait(lambda: learner.server.membership.is_removed(leader.member_id))
+        run.sleep(0.8)
+        assert not voter.server.membership.is_removed(leader.member_id)
+    run.wait(lambda: leader.is_removed)
+
+
+def test_the_last_voter_keeps_the_removed_one_until_it_knows_of_the_removal():
+    assert ScriptedRun(a_learner_knows_of_the_removal_before_the_last_voter, 0).find_fault() == ""
