@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from etcdkit.pb.raft_values import Entry, HardState, Message
-from etcdkit.raft import reads, step
+from etcdkit.raft import proposals, reads, step
 from etcdkit.raft.constants import FOLLOWER, MSG_APP, MSG_HEARTBEAT, MSG_READ_INDEX_RESP
 from etcdkit.raft.log import RaftLog
 from etcdkit.raft.quorum import VOTE_WON
@@ -21,6 +21,7 @@ from etcdkit.server.consensus.write_queue import WriteQueue
 from etcdkit.server.requests.read_index import ReadQueue
 from etcdkit.server.requests.reads import Reads
 from etcdkit.server.snapshot.create import SnapshotCreator
+from etcdkit.sim import process
 from etcdkit.sim.backend import VirtualBackend
 from etcdkit.sim.faults import Faults
 from etcdkit.state.mvcc.index import Index
@@ -36,10 +37,6 @@ from tests.sim.planting import (
     Bug,
     Patch,
     alone,
-    churning,
-    dueling,
-    overtaken,
-    rushing,
 )
 from tests.sim.repair_bugs import REPAIR_BUGS
 from tests.sim.server_bugs import SERVER_BUGS
@@ -53,6 +50,10 @@ def count_votes_twice(self: Tracker) -> tuple[int, int, int]:
 
 
 right_tally = Tracker.tally_votes
+
+
+def compare_only_length(self: RaftLog, *, index: int, term: int) -> bool:
+    return index >= self.last_index
 
 
 def commit_any_term(self: RaftLog, *, index: int, term: int) -> bool:
@@ -231,13 +232,11 @@ right_expire = V2Store.delete_expired_keys
 
 BUGS: dict[str, Bug] = {
     "a write counts as durable before it is synced": Bug(Faults(skips_sync=True)),
-    "a promise leaves before what it promises is on disk": Bug(
-        patch=Patch(RaftNode, "take_effects", promise_at_once), world=rushing
-    ),
+    "a promise leaves before what it promises is on disk": Bug(patch=Patch(RaftNode, "take_effects", promise_at_once)),
     "a candidate asks for votes before its term is on disk": Bug(
-        patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None), world=rushing
+        patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None)
     ),
-    "a restart forgets the vote": Bug(Faults(forgets_vote=True), world=dueling),
+    "a restart forgets the vote": Bug(Faults(forgets_vote=True)),
     "a restart trusts a log that is not synced": Bug(
         Faults(trusts_unsynced_log=True), script=scripts.kill_in_a_write_then_power_cut
     ),
@@ -256,35 +255,26 @@ BUGS: dict[str, Bug] = {
     "a last write that lost its first sectors is refused": Bug(
         patch=Patch(Segment, "_has_later_write", refuse_any_hole), script=scripts.power_cuts_in_writes
     ),
-    "votes count twice": Bug(
-        patch=Patch(Tracker, "tally_votes", count_votes_twice), script=scripts.two_candidates_in_one_term
+    "a start trusts a torn hard state": Bug(
+        patch=Patch(process, "complete_hard_state", lambda wal, stored, entries, term: stored)
     ),
-    "an old term's entry commits by counting": Bug(
-        patch=Patch(RaftLog, "maybe_commit", commit_any_term), world=churning
-    ),
-    "a follower appends without the consistency check": Bug(
-        patch=Patch(RaftLog, "maybe_append", append_unchecked),
-        script=scripts.old_leader_returns_with_a_conflicting_entry,
-    ),
-    "a read is answered without confirmation": Bug(patch=Patch(reads, "_confirm", confirm_at_once), world=overtaken),
+    "two membership changes are in flight": Bug(patch=Patch(proposals, "_find_refusal", lambda raft, change: "")),
+    "a vote ignores the last term": Bug(patch=Patch(RaftLog, "is_up_to_date", compare_only_length)),
+    "votes count twice": Bug(patch=Patch(Tracker, "tally_votes", count_votes_twice)),
+    "an old term's entry commits by counting": Bug(patch=Patch(RaftLog, "maybe_commit", commit_any_term)),
+    "a follower appends without the consistency check": Bug(patch=Patch(RaftLog, "maybe_append", append_unchecked)),
+    "a read is answered without confirmation": Bug(patch=Patch(reads, "_confirm", confirm_at_once)),
     "a learner that asks confirms its read": Bug(
-        patch=confirm_with(lambda raft, member: member in raft.tracker.membership.learners),
-        script=scripts.old_leader_keeps_a_learner,
+        patch=confirm_with(lambda raft, member: member in raft.tracker.membership.learners)
     ),
     "a voter that asks confirms its read without a quorum": Bug(
-        patch=confirm_with(lambda raft, member: member != raft.id and member in raft.tracker.membership.incoming),
-        script=scripts.old_leader_keeps_a_voter,
+        patch=confirm_with(lambda raft, member: member != raft.id and member in raft.tracker.membership.incoming)
     ),
-    "a follower ignores the term of an old leader": Bug(
-        patch=Patch(step, "_settle_term", ignore_older_term),
-        script=scripts.follower_of_the_new_leader_hears_only_the_old_one,
-    ),
+    "a follower ignores the term of an old leader": Bug(patch=Patch(step, "_settle_term", ignore_older_term)),
     "a read does not wait for its index": Bug(patch=Patch(ReadQueue, "confirm", confirm_for_now)),
-    "a context of reads is used again": Bug(
-        patch=Patch(Reads, "close_read_round", reuse_context), script=scripts.read_confirmation_arrives_twice
-    ),
+    "a context of reads is used again": Bug(patch=Patch(Reads, "close_read_round", reuse_context)),
     "keys of v2 clients expire by each member's own clock": Bug(
-        patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock), script=scripts.follower_applies_v2_expiry_late
+        patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock)
     ),
     "a read sees half of a write": Bug(
         patch=Patch(Keyspace, "__init__", ignore_open_write), script=scripts.reads_during_a_large_delete

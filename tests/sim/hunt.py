@@ -19,7 +19,6 @@ from etcdkit.base.stale_build import prefer_sources
 def main() -> int:
     prefer_sources()
     from tests.sim.bugs import BUGS
-    from tests.sim.planting import usual
 
     parser = argparse.ArgumentParser()
     parser.add_argument("name", choices=BUGS, metavar="NAME")
@@ -28,7 +27,7 @@ def main() -> int:
     options = parser.parse_args()
     bug = BUGS[options.name]
     if options.usual:
-        bug = replace(bug, world=usual, script=None)
+        bug = replace(bug, world=None, script=None)
     if options.rate:
         print(sum(bool(bug.find_fault(seed)) for seed in range(options.rate)), "of", options.rate)
         return 0

@@ -100,7 +100,7 @@ class ScriptedRun(Run):
 
     def send(self, member, request):
         """Return the operation, without waiting for its answer."""
-        client = self._make_client(self.cluster, len(self.cluster.clients))
+        client = self._make_client(self.cluster)
         client.is_stopped = True
         operation = client.request(request)
         client.member = operation.member = member.member_id

@@ -1,33 +1,11 @@
 """Scripts for the planted bugs that random faults rarely show. They only cause faults: the simulator's checks judge."""
 
-from etcdkit.raft.constants import MSG_APP_RESP, MSG_PROP, MSG_READ_INDEX_RESP
-from etcdkit.sim.requests import ALL_KEYS, OK, AlarmCall, Delete, LeaseGrant, Put, Range, Renew, V2Call
+from etcdkit.raft.constants import MSG_APP_RESP, MSG_PROP
+from etcdkit.sim.requests import ALL_KEYS, OK, AlarmCall, Delete, Put, Range, V2Call
 from tests.sim.scripted import FOREVER_SECONDS, script
 
-LEASE = 1
 # Such a write has several sectors, and a few of them fill a segment of the WAL.
 LARGE_BYTES = 1500
-
-
-# -- raft
-
-
-@script()
-def two_candidates_in_one_term(run):
-    _, first, second = run.wait_idle()
-    run.isolate(first)
-    run.campaign(first)
-    run.elect(second)
-
-
-@script()
-def old_leader_returns_with_a_conflicting_entry(run):
-    """After two elections, the first append that it gets begins behind that entry."""
-    old, second, third = run.wait_idle()
-    run.isolate(old)
-    run.append(old, old)
-    run.elect(second)
-    run.elect(third)
 
 
 # -- the WAL
@@ -100,61 +78,6 @@ def snapshot_while_an_older_hard_state_waits(run):
         run.restart(follower)
 
 
-# -- reads
-
-
-def read_beside_the_old_leader(run, old, reader, new):
-    run.isolate(old, reader)
-    run.elect(new)
-    run.put(new)
-    run.send(reader, Range(b"k"))
-    run.sleep(0.5)
-
-
-@script(members=5)
-def old_leader_keeps_a_voter(run):
-    old, voter, new, *_ = run.wait_idle()
-    read_beside_the_old_leader(run, old, voter, new)
-
-
-@script()
-def old_leader_keeps_a_learner(run):
-    voters = old, new, _ = run.wait_idle()
-    run.cluster.add_member(old, is_learner=True)
-    run.wait(lambda: len(run.cluster.processes) == 4)
-    [learner] = [member for member in run.wait_idle() if member not in voters]
-    read_beside_the_old_leader(run, old, learner, new)
-
-
-@script()
-def follower_of_the_new_leader_hears_only_the_old_one(run):
-    old, new, follower = run.wait_idle()
-    run.isolate(old)
-    run.elect(new)
-    operation = run.append(new, follower)
-    run.cluster.network.cut.add((new.member_id, follower.member_id))  # It does not learn of the commit.
-    run.wait(lambda: operation.outcome == OK)
-    run.isolate(new)
-    run.sleep(0.3)
-    run.send(follower, Range(b"k"))
-    run.sleep(0.3)
-
-
-@script()
-def read_confirmation_arrives_twice(run):
-    leader, follower, _ = run.wait_idle()
-    with run.holding(lambda message: message.type == MSG_READ_INDEX_RESP) as held:
-        run.send(follower, Range(b"k"))
-        run.wait(lambda: held)
-    run.deliver(*held)
-    run.isolate(follower)
-    run.put(leader)
-    run.send(follower, Range(b"k"))
-    run.sleep(0.05)
-    run.deliver(*held)
-    run.sleep(0.05)
-
-
 # -- the state machine
 
 
@@ -170,63 +93,18 @@ def reads_during_a_large_delete(run):
         run.sleep(0.002)
 
 
-@script()
-def follower_applies_v2_expiry_late(run):
-    leader, follower, _ = run.wait_idle()
-    follower.loop.pause()
-    for key, seconds in (("short", 1), ("long", 3)):
-        run.ask(leader, V2Call("PUT", key, "v", "", run.schedule.wall_ns() + seconds * 10**9))
-    run.sleep(2.0)
-    run.ask(leader, V2Call("QGET", "long"))
-    run.sleep(2.0)
-
-
-# -- leases
-
-
-@script()
-def renewals_at_the_old_leader(run):
-    old, new, _ = run.wait_idle()
-    run.ask(old, LeaseGrant(LEASE, 2))
-    run.sleep(1.2)
-    run.ask(old, Renew(LEASE))  # A quorum confirms the leader, for one election timeout.
-    run.isolate(old)
-    run.elect(new)
-    for _ in range(30):
-        run.send(old, Renew(LEASE))
-        run.sleep(0.1)
-
-
-@script()
-def one_late_renewal(run):
-    leader, *_ = run.wait_idle()
-    run.ask(leader, LeaseGrant(LEASE, 3))
-    run.sleep(2.0)
-    # With a fresh confirmation, the renewal does not wait. One that waits also extends the lease on arrival.
-    run.ask(leader, Renew(LEASE + 1))
-    run.ask(leader, Renew(LEASE))
-
-
 # -- snapshots
 
 
-def restart_until_installed(run, follower):
-    run.sleep(0.5)  # The leader compacts its log.
-    installs = run.trace.counts["install"]
-    follower = run.restart(follower)
-    run.wait(lambda: run.trace.counts["install"] > installs)
-    return follower
-
-
 @script(snapshot_count=4)
-def lease_and_alarm_arrive_by_snapshot(run):
+def alarm_arrives_by_snapshot(run):
     leader, follower, _ = run.wait_idle()
     run.cluster.crash(follower.member_id, power=False)
-    run.ask(leader, LeaseGrant(LEASE, 5))
-    run.ask(leader, Put(b"leased", b"v", LEASE))
     run.put(leader, 10)
     run.ask(leader, AlarmCall(is_raised=True))
-    restart_until_installed(run, follower)
+    run.sleep(0.5)  # The leader compacts its log.
+    run.restart(follower)
+    run.wait(lambda: run.trace.counts["install"])
 
 
 @script(snapshot_count=20)
@@ -241,14 +119,6 @@ def follower_needs_a_snapshot_during_the_replay(run):
         log = range(server.recovered.snapshot.index + 1, server.raft.last_index + 1)
         server.applier.slow_down(log, 6.0, member.loop.time)
     run.restart(behind)
-
-
-@script(snapshot_count=4)
-def power_cut_after_the_switch_to_a_received_database(run):
-    leader, follower, _ = run.wait_idle()
-    run.cluster.crash(follower.member_id, power=False)
-    run.put(leader, 10)
-    run.restart(restart_until_installed(run, follower), power=True)
 
 
 # -- members

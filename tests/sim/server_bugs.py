@@ -22,35 +22,14 @@ from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.compaction_policy import PeriodicCompactor
-from etcdkit.sim.settings import CAMPAIGN, CRASH, HANGING_DISK, MEMBERS, PARTITION, PAUSE, Settings
+from etcdkit.sim.settings import CRASH, MEMBERS, PARTITION, Settings
 from etcdkit.state.apply.state_machine import Preloaded, StateMachine
 from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import MembershipChange
 from etcdkit.storage.bolt.import_bolt import build_version
 from tests.sim import scripts
-from tests.sim.planting import Bug, Patch, replaying, usual
-
-
-def leasing(seed: int) -> Settings:
-    """Clients keep leases alive while leaders change, and old ones do not notice."""
-    return replace(
-        usual(seed),
-        members=3,
-        troubles=(PARTITION, CAMPAIGN, PAUSE),
-        trouble_seconds=1.0,
-        chaos_seconds=16.0,
-        clients=8,
-        watchers=1,
-        lease_share=0.6,
-        has_lease_keepers=True,
-        auth_share=0.0,
-        alarm_share=0.0,
-        think_seconds=0.1,
-        clock_skew=0.0,
-        check_quorum=False,
-        pre_vote=False,
-    )
+from tests.sim.planting import Bug, Patch, usual
 
 
 def snapping(seed: int) -> Settings:
@@ -93,20 +72,6 @@ def promoting(seed: int) -> Settings:
 def guarded(seed: int) -> Settings:
     """Permissions change often."""
     return replace(usual(seed), clients=6, auth_share=0.2, think_seconds=0.05, chaos_seconds=12.0)
-
-
-def stalling(seed: int) -> Settings:
-    """As `leasing`, and stores take no writes for a while: the leader applies entries later than others."""
-    return replace(
-        leasing(seed),
-        troubles=(HANGING_DISK,),
-        trouble_seconds=0.5,
-        think_seconds=0.03,
-        delay_seconds=0.0005,
-        commit_interval_seconds=0.1,
-        commit_seconds=0.3,
-        congested_steps=20,
-    )
 
 
 # -- leases
@@ -278,21 +243,13 @@ right_find_wanted = PeriodicCompactor._find_wanted
 
 
 SERVER_BUGS: dict[str, Bug] = {
-    "a leader renews leases without asking a quorum": Bug(
-        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), script=scripts.renewals_at_the_old_leader
-    ),
-    "a follower answers renewals itself": Bug(patch=Patch(ForwardingRenewer, "renew", answer_anywhere), world=leasing),
-    "a renewed lease keeps its old deadline": Bug(
-        patch=Patch(Lessor, "renew", keep_deadline), script=scripts.one_late_renewal
-    ),
-    "a new leader gives leases no more time": Bug(
-        patch=Patch(Lessor, "promote", promote_without_extension), script=scripts.renewals_at_the_old_leader
-    ),
-    "a renewal does not wait for entries": Bug(
-        patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), world=stalling
-    ),
+    "a leader renews leases without asking a quorum": Bug(patch=Patch(LeadershipCheck, "is_confirmed", trust_raft)),
+    "a follower answers renewals itself": Bug(patch=Patch(ForwardingRenewer, "renew", answer_anywhere)),
+    "a renewed lease keeps its old deadline": Bug(patch=Patch(Lessor, "renew", keep_deadline)),
+    "a new leader gives leases no more time": Bug(patch=Patch(Lessor, "promote", promote_without_extension)),
+    "a renewal does not wait for entries": Bug(patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply)),
     "leases expire while the leader replays its log": Bug(
-        patch=Patch(Leases, "on_leader_change", expire_from_election), world=replaying
+        patch=Patch(Leases, "on_leader_change", expire_from_election)
     ),
     "a snapshot is exported during the replay": Bug(
         patch=Patch(SnapshotSender, "send", export_during_replay),
@@ -303,17 +260,13 @@ SERVER_BUGS: dict[str, Bug] = {
     ),
     "a snapshot has a newer v2 store": Bug(patch=Patch(SnapshotSender, "_export", save_later_v2_store), world=snapping),
     "a received database is used before the log has its snapshot": Bug(
-        patch=Patch(SnapshotInstaller, "_install", switch_before_log),
-        script=scripts.power_cut_after_the_switch_to_a_received_database,
+        patch=Patch(SnapshotInstaller, "_install", switch_before_log)
     ),
     "alarms are not read again after a snapshot": Bug(
         patch=Patch(StateMachine, "restore", restore_without("alarms")),
-        script=scripts.lease_and_alarm_arrive_by_snapshot,
+        script=scripts.alarm_arrives_by_snapshot,
     ),
-    "leases have no keys after a snapshot": Bug(
-        patch=Patch(StateMachine, "restore", restore_without("lease keys")),
-        script=scripts.lease_and_alarm_arrive_by_snapshot,
-    ),
+    "leases have no keys after a snapshot": Bug(patch=Patch(StateMachine, "restore", restore_without("lease keys"))),
     "new members get no messages": Bug(patch=Patch(Peers, "sync", connect_nobody_new), script=scripts.learner_joins),
     "a learner is promoted before it has the log": Bug(
         patch=Patch(Reconfiguration, "_check_learner_is_ready", promote_unready), world=promoting

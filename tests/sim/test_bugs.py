@@ -12,7 +12,6 @@ from etcdkit.sim.run import run_seed
 from etcdkit.sim.settings import Settings
 from tests.reference import REPOSITORY
 from tests.sim.bugs import BUGS
-from tests.sim.planting import usual
 from tests.sim.scripted import ScriptedRun
 
 
@@ -27,7 +26,7 @@ def test_a_planted_bug_is_found(name: str) -> None:
 
 @pytest.mark.parametrize(
     "choose",
-    sorted({bug.world for bug in BUGS.values() if bug.world and bug.world is not usual}, key=str),
+    sorted({bug.world for bug in BUGS.values() if bug.world}, key=str),
     ids=lambda value: value.__name__,
 )
 def test_the_settings_made_for_bugs_show_no_fault_without_them(choose: Callable[[int], Settings]) -> None:

@@ -1,9 +1,12 @@
 """A keep-alive promises the whole TTL, also if the log has a checkpoint of the lease and the leader then dies."""
 
+from dataclasses import replace
+
 import pytest
 
 from etcdkit.raft.constants import MSG_APP_RESP
 from etcdkit.server.leases.checkpoints import Checkpoints
+from etcdkit.sim import process
 from etcdkit.sim.requests import OK, AlarmCall, LeaseGrant, LeaseRevoke, Renew
 from etcdkit.state.lease.lessor import CHECKPOINT_INTERVAL_SECONDS
 from tests.sim.scripted import ScriptedRun, script
@@ -88,7 +91,7 @@ def test_the_lease_ends_early_if_only_applied_checkpoints_count(monkeypatch):
 
     monkeypatch.setattr(Checkpoints, "may_shorten", is_applied)
 
-    assert "expired at" in find_fault(renew_behind_a_checkpoint_in_flight)
+    assert "would end lease 1 before" in find_fault(renew_behind_a_checkpoint_in_flight)
 
 
 def renew_at_a_leader_that_has_forgotten_the_checkpoint(run):
@@ -105,10 +108,14 @@ def renew_at_a_leader_that_has_forgotten_the_checkpoint(run):
 
 
 def test_a_new_leader_resets_a_checkpoint_that_only_others_know(monkeypatch):
+    right = process._server_settings
+    monkeypatch.setattr(
+        process, "_server_settings", lambda *run: replace(right(*run), enable_lease_checkpoint_persist=False)
+    )
     assert find_fault(renew_at_a_leader_that_has_forgotten_the_checkpoint) == ""
 
     monkeypatch.setattr(Checkpoints, "on_promotion", lambda self: None)
-    assert "expired at" in find_fault(renew_at_a_leader_that_has_forgotten_the_checkpoint)
+    assert "has a checkpoint that would end" in find_fault(renew_at_a_leader_that_has_forgotten_the_checkpoint)
 
 
 def test_a_lease_without_a_checkpoint_is_renewed_without_the_log():

@@ -11,7 +11,6 @@ from etcdkit.sim import process
 from etcdkit.sim.requests import OK, LeaseGrant, Range, Renew, V2Call
 from etcdkit.state.alarm import NOSPACE
 from etcdkit.state.request.proposal import PUT
-from tests.sim.failover_bugs import is_proposal
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
 
 # Far below the election timeout of 1 s.
@@ -22,6 +21,10 @@ def play(scenario, **settings):
     scenario = script(**{"pre_vote": True, "check_quorum": True, **settings})(scenario)
     for seed in range(2):
         assert ScriptedRun(scenario, seed).find_fault() == ""
+
+
+def is_proposal(message):
+    return message.type == MSG_PROP
 
 
 def seconds_until_ok(run, *operations):

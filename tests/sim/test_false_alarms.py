@@ -50,6 +50,25 @@ def concurrent_member_additions_cost_the_quorum(run):
         run.sleep(0.2)
 
 
+@script(members=5)
+def acknowledged_entry_is_replaced_before_its_write(run):
+    old, new, follower, *_ = run.wait_idle()
+    with run.holding(lambda message: message.type == MSG_APP and message.term == old.server.raft.term) as first:
+        run.append(old, old)
+        run.sleep(0.05)
+        run.isolate(old)
+    with run.holding(lambda message: message.type == MSG_APP and message.to == follower.member_id) as second:
+        follower.loop.pause()
+        run.deliver(*[message for message in first if message.to == follower.member_id])
+        run.elect(new)
+        run.deliver(*second)
+    follower.loop.resume()
+
+
+def test_an_acknowledgement_may_leave_after_its_entry_was_replaced():
+    assert ScriptedRun(acknowledged_entry_is_replaced_before_its_write, seed=0).find_fault() == ""
+
+
 # For each script: its rule removed, and the false alarm.
 CASES = {
     slow_leader_does_not_know_a_new_member_yet: (

@@ -57,4 +57,4 @@ def test_two_of_five_voters_elect_no_leader(seed):
 def test_they_do_if_the_start_trusts_the_hard_state(monkeypatch):
     monkeypatch.setattr(process, "complete_hard_state", lambda wal, stored, entries, snapshot_term: stored)
 
-    assert "committed" in ScriptedRun(two_of_five_campaign, 0).find_fault()
+    assert "has membership changes at" in ScriptedRun(two_of_five_campaign, 0).find_fault()

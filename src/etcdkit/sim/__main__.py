@@ -13,14 +13,18 @@ from collections import Counter
 from collections.abc import Sequence
 from itertools import count, islice
 
+from etcdkit.sim.cues import Rare
 from etcdkit.sim.run import Outcome, Run
 from etcdkit.sim.runner import run_seeds
 from etcdkit.sim.settings import has_auto_join
 
 # A long run says how far it is after so many.
 PROGRESS_SEEDS = 1_000
+# So many seeds must reach each rare state.
+RARE_STATE_SEEDS = 2_000
 # Event kinds of the summary line. They show whether the seeds caused enough faults.
 TOLD_KINDS = (
+    "ambush",
     "crash",
     "pause",
     "cut",
@@ -38,7 +42,7 @@ TOLD_KINDS = (
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run what the arguments say; return the exit status: 1 if a seed failed."""
+    """Run what the arguments say; return the exit status: 1 if a seed failed, or a rare state was missed."""
     parser = argparse.ArgumentParser(prog="python -m etcdkit.sim", description=__doc__, add_help=True)
     parser.add_argument("--seeds", type=int, default=300, metavar="N", help="how many")
     parser.add_argument("--first", type=int, default=0, metavar="K", help="the first of them")
@@ -50,19 +54,28 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return replay(chosen.replay)
     events = operations = failed = 0
     counts: Counter[str] = Counter()
+    reached: Counter[Rare] = Counter()
     seeds = (seed for seed in count(chosen.first) if has_auto_join(seed) or not chosen.auto_join)
     for done, outcome in enumerate(run_seeds(list(islice(seeds, chosen.seeds)), chosen.processes), 1):
         events += outcome.events
         operations += outcome.operations
         counts.update(outcome.counts)
+        reached.update(outcome.rare_states)
         if outcome.fault:
             failed += 1
             print(describe_failure(outcome), flush=True)
         if done % PROGRESS_SEEDS == 0:
             print(f"up to seed {outcome.seed}: {failed} failed", file=sys.stderr, flush=True)
+    print("seeds  rare state")
+    for state in Rare:
+        print(f"{reached[state]:5}  {state}")
+    missed = [state for state in Rare if not reached[state]]
+    is_weak = bool(missed) and chosen.seeds >= RARE_STATE_SEEDS and not chosen.auto_join
+    if is_weak:
+        print(f"FAILED: no seed reached: {'; '.join(missed)}")
     told = ", ".join([f"{counts[kind]} {kind}" for kind in TOLD_KINDS])
     print(f"{chosen.seeds} seeds, {failed} failed: {events} events, {operations} operations, {told}")
-    return 1 if failed else 0
+    return 1 if failed or is_weak else 0
 
 
 def replay(seed: int) -> int:

@@ -11,6 +11,7 @@
     WAL           holds no commit index that no leader committed: a restart applies up to it without asking
     logs          if two entries have the same index and term, they and all entries before them are equal (log matching)
 
+It also holds the records that the rules of all members share (sim.rules).
 A violation raises InvariantError with both contradicting values.
 """
 
@@ -18,18 +19,32 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable
+from typing import NamedTuple
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError
-from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, HardState, Message
+from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.raft.constants import MSG_VOTE_RESP
 from etcdkit.raft.raft import Raft
 from etcdkit.raft.storage import MemoryStorage
-from etcdkit.sim.requests import LeaseRevoke, OwnRequest, read_own_request
+from etcdkit.sim.requests import OwnRequest, read_own_request
+from etcdkit.sim.rules.attempts import Attempts
+from etcdkit.sim.rules.configurations import Configurations
+from etcdkit.sim.rules.logs import LeaderLogs
+from etcdkit.sim.rules.promises import LeasePromises
+from etcdkit.sim.rules.states import StateSummaries
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.v2_requests import V2Answer
 
 V2Tree = dict[str, str | None]
+
+
+class BegunRound(NamedTuple):
+    """The moment at which a member began a round of reads."""
+
+    event: int
+    time: float
+    committed: int
 
 
 class SharedHistory:
@@ -46,11 +61,32 @@ class SharedHistory:
         self._committed_in: list[int] = [0]  # terms of the leaders that committed them. Invariant: never falls.
         self._answers: dict[int, tuple[int, bytes]] = {}  # index -> result of the state machine
         self._v2_trees: list[V2Tree] = [{}]  # after each of `_entries`
-        self._term_applied_at: dict[int, float] = {}  # term -> when its leader first applied an entry of it
         self._request_indexes: dict[tuple[int, bytes], int] = {}  # (request id, data) -> index
         self.authors: dict[int, int] = {}  # request id -> operation number
         # Request id, entry, and time of the first member that applied it; in log order.
         self._order: list[tuple[int, Entry, float]] = []
+        self.newest_leader_term = 0
+        self.logs = LeaderLogs()
+        self.configurations = Configurations()
+        self.attempts = Attempts()
+        self.states = StateSummaries()
+        self.promises = LeasePromises()
+        self.read_rounds: dict[tuple[int, bytes], BegunRound] = {}  # by member and context
+
+    @property
+    def committed_index(self) -> int:
+        return len(self._committed) - 1
+
+    @property
+    def committed_term(self) -> int:
+        return self._committed[-1]
+
+    def find_committed(self, before_term: int) -> int:
+        """Return the last index that was committed in an earlier term."""
+        return bisect_left(self._committed_in, before_term) - 1
+
+    def find_leader(self, term: int) -> int:
+        return self._leaders.get(term, 0)
 
     @property
     def last_index(self) -> int:
@@ -95,10 +131,11 @@ class SharedHistory:
         if known is not None:
             raise InvariantError(f"term {raft.term} has two leaders, {known} and {raft.id}")
         self._leaders[raft.term] = raft.id
+        self.newest_leader_term = max(self.newest_leader_term, raft.term)
         self._commits[raft.term] = raft.log.committed
         self._note_vote(raft.id, raft.term, raft.id)
         # Later terms do not count: a candidate that was paused may still win its old term, without their entries.
-        index = bisect_left(self._committed_in, raft.term) - 1
+        index = self.find_committed(raft.term)
         if index >= raft.log.first_index() - 1 and raft.log.term_or_zero(index) != self._committed[index]:
             raise InvariantError(
                 f"{raft.id} leads term {raft.term} without entry {index} of term {self._committed[index]}, "
@@ -110,12 +147,6 @@ class SharedHistory:
         for led, leader in self._leaders.items():
             if leader == member and led > term:
                 raise InvariantError(f"{member} led term {led}, and starts again in term {term}")
-
-    def check_vote_kept(self, member: int, state: HardState) -> None:
-        """Check the vote that a member finds on its disk against the one that it has sent in that term."""
-        sent = self._votes.get((member, state.term), state.vote)
-        if sent != state.vote:
-            raise InvariantError(f"{member} voted in term {state.term} for {sent}, and starts with vote {state.vote}")
 
     def note_commits(self, raft: Raft) -> None:
         """Record and check a commit index. The leader reports it first: the other members learn it from the leader."""
@@ -153,8 +184,6 @@ class SharedHistory:
         cannot have changed it.
         """
         index = entry.index
-        if self._leaders.get(entry.term, member) == member:  # a single member applies before it is noted as leader
-            self._term_applied_at.setdefault(entry.term, self._clock())
         if index < len(self._entries):
             if self._entries[index] != entry:
                 raise InvariantError(f"{member} applied {entry}, others {self._entries[index]}")
@@ -164,6 +193,7 @@ class SharedHistory:
             self._v2_trees.append(self._v2_trees[-1] if v2_tree is None else v2_tree)
             if entry.type == ENTRY_NORMAL and request_id:
                 self._check_applied_once(entry, request_id)
+                self.attempts.note_applied(entry)
                 self._order.append((request_id, copy, self._clock()))
         else:
             raise InvariantError(f"{member} applied entry {index} after {self.last_index}")
@@ -182,15 +212,6 @@ class SharedHistory:
             raise InvariantError(
                 f"{member} installed snapshot {index} with term and v2 keys {(term, v2_tree)} instead of {expected}"
             )
-
-    def list_expiries(self) -> list[tuple[int, float]]:
-        """Return each lease that a leader ended, with the seconds for which that leader had been able to renew it."""
-        expiries = []
-        for request_id, entry, time in self._order:
-            own = None if request_id in self.authors else read_own_request(entry, time)
-            if own is not None and isinstance(own.request, LeaseRevoke):
-                expiries.append((own.request.lease, time - self._term_applied_at[entry.term]))
-        return expiries
 
     def _note_answer(self, member: int, index: int, result: Result) -> None:
         if isinstance(result, EtcdError):

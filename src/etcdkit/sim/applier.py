@@ -8,7 +8,9 @@ from typing import Final
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.consensus.interfaces import EntryApplier
 from etcdkit.sim.agreement import SharedHistory, V2Tree
+from etcdkit.sim.rules.states import StateSummary, summarize
 from etcdkit.state.apply.applier import Result
+from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.request.proposal import MEMBERSHIP_KINDS, decode_entry_data
 from etcdkit.state.v2store import V2Store
@@ -27,9 +29,9 @@ class ReportingApplier:
     """Implements `server.consensus.interfaces.EntryApplier`."""
 
     def __init__(
-        self, applier: EntryApplier, history: SharedHistory, member_id: int, backend: ServerBackend, v2store: V2Store
+        self, applier: EntryApplier, history: SharedHistory, member_id: int, backend: ServerBackend, state: StateMachine
     ) -> None:
-        self._v2store = v2store
+        self._state = state
         self._applier = applier
         self._history = history
         self._member_id = member_id
@@ -39,7 +41,7 @@ class ReportingApplier:
         self.slice_seconds = 0.0  # the virtual time of this turn; 0 if it has applied nothing
         self._is_early: Callable[[int], bool] = lambda index: False  # for the entry at this index
         # Entries that a single member applied before its WAL was synced: a power cut may still undo them.
-        self._unsynced: list[tuple[Entry, int, Result | None, V2Tree | None]] = []
+        self._unsynced: list[tuple[Entry, int, Result | None, V2Tree | None, StateSummary]] = []
 
     def slow_down(self, entries: range, seconds: float, clock: Callable[[], float]) -> None:
         """Let these entries take `seconds` from now on, as a log of many thousands does."""
@@ -58,14 +60,16 @@ class ReportingApplier:
         self.slice_seconds = SLICE_SECONDS
         outcome = self._applier.apply_entry(entry)
         if outcome is None:
+            if not self._backend.is_wal_unsynced:
+                self._history.states.read_keys(self._member_id, self._state)
             return None
-        tree = read_v2_tree(self._v2store) if isinstance(outcome[1], V2Answer) else None
+        tree = read_v2_tree(self._state.v2store) if isinstance(outcome[1], V2Answer) else None
         request_id, result = outcome
         if result is not None and entry.index <= self._stored_index and tree is None:
             # A restart applies changes of the members again, while the store's revision is already newer.
             assert decode_entry_data(entry.data).kind in MEMBERSHIP_KINDS
             result = None
-        self._unsynced.append((entry, request_id, result, tree))
+        self._unsynced.append((entry, request_id, result, tree, summarize(self._state)))
         if not self._backend.is_wal_unsynced:
             self.report()
         return outcome
@@ -77,8 +81,9 @@ class ReportingApplier:
     def report(self) -> None:
         """Report the applied entries: the WAL holds them durably now."""
         unsynced, self._unsynced = self._unsynced, []
-        for entry, request_id, result, tree in unsynced:
+        for entry, request_id, result, tree, summary in unsynced:
             self._history.note_applied(self._member_id, entry, request_id, result, tree)
+            self._history.states.check(self._member_id, max(entry.index, self._stored_index), summary)
 
 
 def read_v2_tree(v2store: V2Store) -> V2Tree:

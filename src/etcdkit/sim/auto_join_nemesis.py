@@ -53,14 +53,14 @@ class AutoJoinNemesis(Nemesis):
         settings = self._site.settings
         if self._rng.random() < settings.step_fault_share * (0.2 if step.startswith("waiting") else 1.0):
             seconds = self._rng.choice((0.0, 0.01, self._later(2 * settings.delay_seconds), self._later(0.2)))
-            self._site.schedule.call_later(seconds, self._strike, machine)
+            self._site.schedule.call_later(seconds, self._strike_machine, machine)
 
-    def _strike(self, machine: Machine) -> None:
+    def _strike_machine(self, machine: Machine) -> None:
         site, chance = self._site, self._rng.random()
         if self._is_stopped:
             return
         if chance < 0.15:
-            self._cut()
+            self._partitions.cut_anywhere()
         elif chance < 0.3 and machine.waiting is not None:
             site.trace.add(machine.address, "pause")
             machine.waiting.loop.pause()

@@ -109,6 +109,7 @@ class VirtualBackend:
         self._on_replaced = on_replaced
         self._jobs: list[VirtualJob] = []
         self._hangs_until = 0.0
+        self.congested_until = 0.0  # no entry is applied before this time
         self.now = 0.0  # time of the last poll
         self._error: BaseException | None = None
         self.is_wal_unsynced = False  # set by the raft loop; `poll` runs only when the WAL is synced
@@ -285,7 +286,8 @@ class VirtualBackend:
         return self.is_congested()
 
     def is_congested(self) -> bool:
-        return self.is_committing() and self.database.mark >= self._congested_steps
+        is_full = self.is_committing() and self.database.mark >= self._congested_steps
+        return is_full or self.now < self.congested_until
 
     def has_work(self) -> bool:
         return False

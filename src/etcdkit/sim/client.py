@@ -30,6 +30,7 @@ from etcdkit.sim.requests import (
     Delete,
     Item,
     LeaseGrant,
+    LeaseQuery,
     LeaseRevoke,
     Put,
     Range,
@@ -103,6 +104,7 @@ class SimulatedClient:
         self.waiting: ClientOperation | None = None  # the operation without an answer
         self._patience: ScheduledCall | None = None
         self.is_stopped = False
+        self.silent_until = 0.0
 
     @property
     def is_idle(self) -> bool:
@@ -111,13 +113,21 @@ class SimulatedClient:
     def start(self) -> None:
         self._think()
 
+    def visit(self, member: int) -> None:
+        """Send a single request, with the leases of other clients."""
+        self.member, self.is_stopped = member, True
+        self._leases = [each.request.lease for each in self._operations if isinstance(each.request, LeaseGrant)]
+        self.request(self._choose_request())
+
     # -- requests
 
     def _think(self) -> None:
         self._schedule.call_later(self._rng.expovariate(1 / self._settings.think_seconds), self._begin)
 
     def _begin(self) -> None:
-        if not self.is_stopped:
+        if self._schedule.now < self.silent_until:
+            self._schedule.call_at(self.silent_until, self._think)
+        elif not self.is_stopped:
             self.request(self._choose_request())
 
     def request(self, request: Request) -> ClientOperation:
@@ -238,19 +248,23 @@ class SimulatedClient:
     def _keep_alive(self) -> LeaseGrant | Renew:
         """Renew a lease, nearly always. Such a client also stays with a leader that was cut off."""
         if not self._leases or self._rng.random() < 0.1:
-            self._leases.append(len(self._operations) + 1)
-            return LeaseGrant(self._leases[-1], self._rng.randrange(1, 5))
-        return Renew(self._leases[-1])
+            return self._grant()
+        return Renew(self._leases[-1], is_periodic=self._rng.random() < 0.3)
 
-    def _lease_request(self) -> Put | LeaseGrant | LeaseRevoke | Renew:
+    def _grant(self) -> LeaseGrant:
+        self._leases.append(len(self._operations) + 1)
+        return LeaseGrant(self._leases[-1], self._rng.randrange(1, 5))
+
+    def _lease_request(self) -> Put | LeaseGrant | LeaseRevoke | Renew | LeaseQuery:
         dice = self._rng.random()
         if not self._leases or dice < 0.15:
-            self._leases.append(len(self._operations) + 1)
-            return LeaseGrant(self._leases[-1], self._rng.randrange(1, 5))
+            return self._grant()
         lease = self._rng.choice(self._leases[-3:])
         if dice < 0.45:
             return Put(self._key(), self._value(), lease)
-        return LeaseRevoke(lease) if dice < 0.5 else Renew(lease)
+        if dice < 0.5:
+            return LeaseRevoke(lease)
+        return LeaseQuery(lease) if dice < 0.6 else Renew(lease)
 
     def _v2_request(self) -> V2Call:
         key = f"k{self._rng.randrange(self._settings.keys)}"
@@ -270,18 +284,29 @@ class SimulatedClient:
         dice = self._rng.random()
         if dice < 0.6:
             return Range(self._key())
-        if dice < 0.8:
+        if dice < 0.7:
             return Range(ALL_KEYS, ALL_KEYS)
+        if dice < 0.8:
+            return Range(*self._range(), revision=self._rng.choice((0, self._past_revision())))
         if dice < 0.9:
             return Range(self._key(), is_serializable=True)
-        return Range(self._key(), revision=max(1, self._revision - self._rng.randrange(8)))
+        return Range(self._key(), revision=self._past_revision())
+
+    def _past_revision(self) -> int:
+        return max(1, self._revision - self._rng.randrange(8))
+
+    def _range(self) -> tuple[bytes, bytes]:
+        first = self._rng.randrange(self._settings.keys)
+        return b"k%d" % first, b"k%d" % (first + self._rng.randrange(1, 4))
 
     def _write(self) -> Put | Delete | Txn:
         dice = self._rng.random()
         if dice < 0.6:
             return Put(self._key(), self._value())
-        if dice < 0.72:
+        if dice < 0.69:
             return Delete(self._key())
+        if dice < 0.72:
+            return Delete(*self._range())
         return Delete(ALL_KEYS, ALL_KEYS) if dice < 0.73 else self._txn()
 
     def _key(self) -> bytes:

@@ -106,7 +106,7 @@ class ProcessLoop:
 
     def __init__(self, schedule: Schedule, *, rate: float, on_killed: Callable[[], None]) -> None:
         self._schedule = schedule
-        self._rate = rate  # speed of the process's clock: above 1 it is fast
+        self.rate = rate  # speed of the process's clock: above 1 it is fast
         self._on_killed = on_killed
         self._is_dead = False
         self._is_paused = False
@@ -121,16 +121,16 @@ class ProcessLoop:
     # -- what asyncio needs
 
     def time(self) -> float:
-        return self._schedule.now * self._rate
+        return self._schedule.now * self.rate
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Any = None) -> Any:
         return self._call_at(self._schedule.now, callback, args)
 
     def call_later(self, delay: float, callback: Callable[..., object], *args: Any, context: Any = None) -> Any:
-        return self._call_at(self._schedule.now + delay / self._rate, callback, args)
+        return self._call_at(self._schedule.now + delay / self.rate, callback, args)
 
     def call_at(self, when: float, callback: Callable[..., object], *args: Any, context: Any = None) -> Any:
-        return self._call_at(when / self._rate, callback, args)
+        return self._call_at(when / self.rate, callback, args)
 
     def _call_at(self, time: float, callback: Callable[..., object], args: tuple[Any, ...]) -> ScheduledCall:
         def run() -> None:

@@ -7,7 +7,8 @@ that were added.
 from __future__ import annotations
 
 import random
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import TypeVar
 
 from etcdkit.base.errors import EtcdError
@@ -20,6 +21,7 @@ from etcdkit.sim.agreement import SharedHistory
 from etcdkit.sim.client import SimulatedClient
 from etcdkit.sim.clock import ProcessLoop, Schedule
 from etcdkit.sim.context import Context
+from etcdkit.sim.cues import Cues
 from etcdkit.sim.disk import CLUSTER_ID, Disk, fresh_disk
 from etcdkit.sim.faults import Faults
 from etcdkit.sim.http import Application, HttpNetwork
@@ -38,8 +40,15 @@ NOTICE_SECONDS_MAX = 0.2
 WATCH_SECONDS = 0.001
 # How often the operator looks for members that were added and do not run yet.
 LOOK_SECONDS = 0.3
+VISITORS_AT_ONCE = 3
 
 T = TypeVar("T")
+
+
+@dataclass(slots=True)
+class OperatorRequest:
+    is_over: bool = False
+    has_succeeded: bool = False
 
 
 class SimulatedCluster:
@@ -52,6 +61,7 @@ class SimulatedCluster:
         self.rng = rng
         self.schedule = schedule
         self.trace = trace
+        self.cues = Cues(trace)
         self.history = SharedHistory(lambda: schedule.now)
         self.network = Network(schedule, trace, random.Random(rng.random()), settings, self.find, self.cluster_of)
         self.operations: list[ClientOperation] = []
@@ -82,6 +92,7 @@ class SimulatedCluster:
             ),
             history=self.history,
             trace=trace,
+            cues=self.cues,
             settings=settings,
             faults=faults,
             behave_as=self.behave_as,
@@ -112,8 +123,7 @@ class SimulatedCluster:
         return f"http://{host}:2380"
 
     def _add_disk(self, member: Member, disk: Disk) -> None:
-        host = member.peer_urls[0].removeprefix("http://").removesuffix(":2380")
-        self._hosts[host] = member.id
+        self._hosts[_host_of(member.peer_urls[0])] = member.id
         self.disks[member.id] = disk
         if member.id != len(self.disks):
             self.trace.names[member.id] = len(self.disks)
@@ -183,6 +193,16 @@ class SimulatedCluster:
         for process in self.processes.values():
             process.loop.kill()
 
+    def start_election(self, candidate: SimulatedProcess, *, supporters: Sequence[SimulatedProcess] = ()) -> None:
+        """Let a member campaign now. Its supporters forget their leader, as if their clocks had jumped."""
+        self.trace.add(candidate.member_id, "campaign")
+        for supporter in supporters:
+            supporter.server.raft.forget_leader()
+            supporter.server.raft_loop.schedule()
+        candidate.server.observer.on_election_due()
+        candidate.server.raft.campaign()
+        candidate.server.raft_loop.schedule()
+
     def _break_connections(self, member: int) -> None:
         for client in self.clients:
             operation = client.waiting
@@ -214,8 +234,9 @@ class SimulatedCluster:
         what: str,
         request: Callable[[], Awaitable[T]],
         is_right: Callable[[T], bool] = lambda result: True,
-    ) -> None:
+    ) -> OperatorRequest:
         """Let a member carry out an operator's request. An error is only noted; a result must be right."""
+        state = OperatorRequest()
 
         async def work() -> None:
             try:
@@ -224,11 +245,14 @@ class SimulatedCluster:
                 self.trace.add(member.member_id, "refuse", f"{what}: {type(error).__name__}")
             else:
                 self.trace.add(member.member_id, "done", what)
+                state.has_succeeded = True
                 if not is_right(result):
                     self.schedule.fail(InvariantError(f"{member.member_id} answered '{what}' with {result}"))
+            state.is_over = True
 
         self.trace.add(member.member_id, "propose", what)
         member.loop.enter(lambda: member.loop.create_task(work()))
+        return state
 
     def add_member(self, through: SimulatedProcess, *, is_learner: bool, is_absent: bool = False) -> None:
         """Add a member. It starts once it is in the configuration: see `_start_added`; but an absent one never does."""
@@ -244,15 +268,32 @@ class SimulatedCluster:
             lambda result: result[0] in result[1],
         )
 
-    def promote_member(self, through: SimulatedProcess, learner: int) -> None:
+    def promote_member(self, through: SimulatedProcess, learner: int) -> OperatorRequest:
         """Promote a learner. It must have run by then: only one that has most of the log is promoted."""
         changes = through.server.cluster.reconfiguration
-        self.ask_member(
+        return self.ask_member(
             through,
             f"promote {learner}",
             lambda: changes.promote_member(learner),
             lambda members: learner in self.disks and learner in [m.id for m in members if not m.is_learner],
         )
+
+    def move_member(self, through: SimulatedProcess, member: int) -> OperatorRequest:
+        """Give a member that has run another peer URL. The old one still leads to it."""
+        url = self._make_url()
+        self._hosts[_host_of(url)] = member
+        changes = through.server.cluster.reconfiguration
+        return self.ask_member(
+            through,
+            f"move {member}",
+            lambda: changes.update_member(member, (url,)),
+            lambda members: (member, (url,)) in [(known.id, known.peer_urls) for known in members],
+        )
+
+    def move_leader(self, leader: SimulatedProcess, transferee: int) -> OperatorRequest:
+        transfer = leader.server.cluster.leader_transfer
+        self.trace.add(leader.member_id, "transfer", f"to {transferee}")
+        return self.ask_member(leader, f"lead {transferee}", lambda: transfer.move_leader(transferee))
 
     def has_lost_quorum_by_race(self) -> bool:
         """Return whether the voters that ever ran are no majority, after two changes that did not see each other.
@@ -299,6 +340,25 @@ class SimulatedCluster:
 
     # -- clients
 
+    def add_client(self, rng: random.Random) -> SimulatedClient:
+        client = SimulatedClient(
+            len(self.clients),
+            self.schedule,
+            self.trace,
+            rng,
+            self.settings,
+            self.operations,
+            ask=self.ask,
+            choose_member=self.choose_member,
+        )
+        self.clients.append(client)
+        return client
+
+    def send_visitors(self, member: int) -> None:
+        """Send some requests to a member now. The usual clients may all be waiting for other members."""
+        for _ in range(VISITORS_AT_ONCE):
+            self.add_client(random.Random(self.rng.random())).visit(member)
+
     def ask(self, member: int, operation: ClientOperation) -> bool:
         """Send an operation to a member; return False if the member is down."""
         process = self.processes.get(member)
@@ -327,3 +387,7 @@ class SimulatedCluster:
     def _on_watch(self, stream: int, response: rpc_pb2.WatchResponse) -> None:
         if stream in self._streams:
             self.schedule.call_later(WATCH_SECONDS, self._streams[stream][1].take, stream, response)
+
+
+def _host_of(url: str) -> str:
+    return url.removeprefix("http://").removesuffix(":2380")

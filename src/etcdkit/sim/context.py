@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from etcdkit.pb import rpc_pb2
 from etcdkit.sim.agreement import SharedHistory
 from etcdkit.sim.clock import Schedule
+from etcdkit.sim.cues import Cues
 from etcdkit.sim.faults import Faults
 from etcdkit.sim.http import HttpNetwork
 from etcdkit.sim.network import Network
@@ -23,6 +24,7 @@ class Context:
     http: HttpNetwork
     history: SharedHistory
     trace: Trace
+    cues: Cues
     settings: Settings
     faults: Faults
     behave_as: dict[int, str]  # the flag by member, at 0 that of all others; `auto` if it is missing

@@ -17,6 +17,7 @@ from typing import Final
 
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.sim.backend import Database, Tables
+from etcdkit.sim.durable_log import DurableLog
 from etcdkit.sim.segment_file import SegmentFile
 from etcdkit.state.members import Member
 from etcdkit.storage.wal import WalSnapshot
@@ -40,6 +41,7 @@ class Disk:
     database: Database = field(default_factory=Database)
     remotes: tuple[Member, ...] = ()  # members of the cluster that this one joins
     cluster_id: int = CLUSTER_ID
+    durable: DurableLog | None = None  # what the last process has synced, for the rules
 
     def adopt(self, database: Database) -> None:
         """A received snapshot replaced the database."""
@@ -47,6 +49,8 @@ class Disk:
 
     def lose_power(self, rng: random.Random) -> int:
         """Lose a part of what is not synced; return how many sectors were lost."""
+        if rng.random() < 0.6:
+            return self.segments[-1].cut_between_records(rng)
         return sum([segment.lose_power(rng) for segment in self.segments])
 
     def sync(self) -> None:

@@ -2,30 +2,39 @@
 
     kept       a lease whose grant or renewal was confirmed lives at least its TTL from the moment the client asked
     ended      once the revocation was confirmed, no renewal is
-    known      a renewal is refused only if the lease was revoked, or its time was up
-    renewable  a leader ends a lease only if it has been able to renew it for a whole TTL
+    known      a renewal or a query finds no lease only if the lease was revoked, or its time was up
 
 The clocks of members differ, so the TTL is measured by the fastest one allowed. A leader that was replaced may renew
-for an election timeout more, by the slowest clock: see server.leases.leadership_check.
+for an election timeout more, by the slowest clock: see server.leases.leadership_check. The next leader makes up for
+that with its own election timeout, which may be the shorter one.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from etcdkit.sim.requests import OK, ClientOperation, LeaseGrant, LeaseRevoke, Renew
+from etcdkit.sim.requests import OK, ClientOperation, LeaseCall, LeaseGrant, LeaseRevoke, Renew
 
-ELECTION_SECONDS: Final = 1.0
 NOT_FOUND: Final = ("error", "LeaseNotFound")
 
 
-def check_leases(operations: Sequence[ClientOperation], expired_at: Mapping[int, float], *, skew: float) -> list[str]:
+def check_leases(
+    operations: Sequence[ClientOperation],
+    expired_at: Mapping[int, float],
+    *,
+    skew: float,
+    election_seconds: Sequence[float] = (1.0,),
+) -> list[str]:
     """Return the faults.
 
     `expired_at`: when a leader ended a lease, by its id. `skew`: how much faster or slower than virtual time a clock
-    may be.
+    may be. `election_seconds`: the timeouts of the members.
     """
+
+    def find_end(promise: ClientOperation) -> float:
+        return promise.asked_at + find_shortest_life(promise.response[1], skew, election_seconds)
+
     confirmed = [operation for operation in operations if operation.outcome == OK and operation.response[0] != "error"]
     ended_at = {op.request.lease: op.returned or 0 for op in confirmed if isinstance(op.request, LeaseRevoke)}
     faults: list[str] = []
@@ -36,36 +45,26 @@ def check_leases(operations: Sequence[ClientOperation], expired_at: Mapping[int,
         ended = ended_at.get(request.lease)
         if isinstance(request, Renew) and ended is not None and ended < operation.invoked:
             faults.append(f"renewed after its end: {operation}")
-        time, expected = expired_at.get(request.lease), operation.asked_at + _shortest_life(operation.response[1], skew)
+        time, expected = expired_at.get(request.lease), find_end(operation)
         if time is not None and time < expected:
             faults.append(f"expired at {time:.3f} instead of {expected:.3f} or later: {operation}")
-    return faults + _find_forgotten(operations, confirmed, skew)
-
-
-def check_expiries(
-    operations: Sequence[ClientOperation], expiries: Sequence[tuple[int, float]], *, skew: float
-) -> list[str]:
-    """Return the faults. `expiries`: see `SharedHistory.list_expiries`."""
-    ttls = {op.request.lease: op.request.ttl for op in operations if isinstance(op.request, LeaseGrant)}
-    return [
-        f"lease {lease} with TTL {ttls[lease]} expired {seconds:.3f} s after its leader could first renew it"
-        for lease, seconds in expiries
-        if seconds < ttls[lease] / (1 + skew)
-    ]
+    return faults + _find_forgotten(operations, confirmed, find_end)
 
 
 def _find_forgotten(
-    operations: Sequence[ClientOperation], confirmed: Sequence[ClientOperation], skew: float
+    operations: Sequence[ClientOperation],
+    confirmed: Sequence[ClientOperation],
+    find_end: Callable[[ClientOperation], float],
 ) -> list[str]:
     """Return the renewals that were refused although the time of the lease was not over."""
     asked = {op.request.lease for op in operations if isinstance(op.request, LeaseRevoke)}
     faults = []
     for operation in operations:
         request = operation.request
-        if not isinstance(request, Renew) or request.lease in asked or operation.response != NOT_FOUND:
+        if not isinstance(request, LeaseCall) or request.lease in asked or operation.response != NOT_FOUND:
             continue
         ends = [
-            known.asked_at + _shortest_life(known.response[1], skew)
+            find_end(known)
             for known in confirmed
             if isinstance(known.request, Renew | LeaseGrant)
             and known.request.lease == request.lease
@@ -76,6 +75,6 @@ def _find_forgotten(
     return faults
 
 
-def _shortest_life(ttl: int, skew: float) -> float:
-    late_renewal = (ttl + ELECTION_SECONDS) / (1 + skew) - ELECTION_SECONDS / (1 - skew)
+def find_shortest_life(ttl: int, skew: float, election_seconds: Sequence[float]) -> float:
+    late_renewal = (ttl + min(election_seconds)) / (1 + skew) - max(election_seconds) / (1 - skew)
     return min(ttl / (1 + skew), late_renewal)

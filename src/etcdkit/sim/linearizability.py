@@ -24,7 +24,17 @@ from collections.abc import Iterable, Sequence
 
 from etcdkit.sim.auth_model import AUTH_ERRORS
 from etcdkit.sim.model import Model, read_items
-from etcdkit.sim.requests import OK, REFUSED, ClientOperation, Compact, LeaseRevoke, OwnRequest, Range, Renew, Response
+from etcdkit.sim.requests import (
+    OK,
+    REFUSED,
+    ClientOperation,
+    Compact,
+    LeaseCall,
+    LeaseRevoke,
+    OwnRequest,
+    Range,
+    Response,
+)
 
 
 def check_history(operations: Sequence[ClientOperation], order: Iterable[int | OwnRequest]) -> list[str]:
@@ -114,7 +124,7 @@ class HistoryCheck:
 
     def _check_read(self, operation: ClientOperation) -> None:
         request = operation.request
-        if isinstance(request, Renew):
+        if isinstance(request, LeaseCall):
             return  # see sim.lease_check
         assert isinstance(request, Range)
         at = request.revision or operation.revision
@@ -167,7 +177,7 @@ class HistoryCheck:
 
     def _check_not_older(self, operation: ClientOperation, floor: int) -> None:
         request = operation.request
-        if isinstance(request, Renew) or (isinstance(request, Range) and request.is_serializable):
+        if isinstance(request, LeaseCall) or (isinstance(request, Range) and request.is_serializable):
             return
         if operation.revision < floor:
             self.faults.append(f"old: revision {floor} had been told before it was asked: {operation}")

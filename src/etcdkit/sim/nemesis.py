@@ -1,32 +1,42 @@
 """The nemesis: causes faults in a running cluster, and ends them. The seed chooses their kinds and times.
 
+Some come at random times, and others from ambushes.
+
 A majority may be down for a while, but not forever: `stop` ends all faults, and then the cluster must recover.
 """
 
 from __future__ import annotations
 
 import random
+from collections.abc import Callable
 from typing import Final
 
+from etcdkit.sim.ambushes import Ambushes
 from etcdkit.sim.cluster import SimulatedCluster
+from etcdkit.sim.link_faults import LinkFaults
+from etcdkit.sim.member_changes import change_members
+from etcdkit.sim.partitions import Partitions
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.settings import (
     CAMPAIGN,
     CRASH,
     HANGING_DISK,
+    LULL,
     MEMBERS,
     PARTITION,
     PAUSE,
+    SLOW_APPLY,
     SLOW_DISK,
+    SLOW_LINK,
+    STALLED_LINK,
     STOP,
     STORM,
+    STRAY_SNAPSHOT,
     TORN_WRITE,
     TRANSFER,
+    VISITORS,
 )
 
-# Limits for changes of the membership.
-VOTERS_MIN: Final = 3
-MEMBERS_MAX: Final = 6
 STORM_LOSS: Final = 0.4
 
 
@@ -37,9 +47,30 @@ class Nemesis:
         self._cluster = cluster
         self._rng = rng
         self._is_stopped = False
-        self._partition = 0  # number of the current partition, so that the end of an earlier one does not end it
+        self._partitions = Partitions(cluster, rng)
+        self._links = LinkFaults(cluster, rng)
+        self._strikes: dict[str, Callable[[SimulatedProcess], None]] = {
+            CRASH: self._crash,
+            TORN_WRITE: self._tear,
+            PARTITION: self._partitions.isolate,
+            STALLED_LINK: self._links.stall,
+            SLOW_LINK: self._links.slow_down,
+            STRAY_SNAPSHOT: self._links.overtake_by_snapshot,
+            LULL: lambda victim: self._lull(),
+            PAUSE: self._pause,
+            SLOW_DISK: self._slow_down,
+            HANGING_DISK: self._hang,
+            SLOW_APPLY: self._hold_apply,
+            STOP: lambda victim: cluster.stop(victim.member_id),
+            TRANSFER: lambda victim: self._transfer(),
+            MEMBERS: lambda victim: change_members(cluster, rng),
+            STORM: lambda victim: self._storm(),
+            CAMPAIGN: self._campaign,
+            VISITORS: lambda victim: cluster.send_visitors(victim.member_id),
+        }
 
     def start(self) -> None:
+        Ambushes(self._cluster, self._rng, self._strike).start()
         if self._cluster.settings.troubles:
             self._wait()
 
@@ -47,6 +78,9 @@ class Nemesis:
         """End all faults."""
         cluster = self._cluster
         self._is_stopped = True
+        self._partitions.stop()
+        self._links.stop()
+        cluster.cues.listener = lambda member, cue: None
         cluster.network.heal()
         cluster.restart_seconds = (0.1,)
         for member in sorted(cluster.disks):
@@ -56,6 +90,7 @@ class Nemesis:
             else:
                 process.sync_factor = 1.0
                 process.hang(0.0, with_store=True)
+                process.backend.congested_until = 0.0
                 process.wal.tear = None
                 process.loop.resume()
         cluster.trace.add(0, "heal")
@@ -72,28 +107,19 @@ class Nemesis:
             return
         self._wait()
         kind = self._rng.choice(self._cluster.settings.troubles)
-        if kind == CRASH:
-            self._crash()
-        elif kind == TORN_WRITE:
-            self._tear()
+        if kind == CRASH and self._cluster.settings.replay_seconds and self._rng.random() < 0.4:
+            self._begin_outage()
+        elif kind == CRASH and self._rng.random() < 0.15:
+            for victim in list(self._cluster.running()):
+                self._crash(victim)
         elif kind == PARTITION:
-            self._cut()
-        elif kind == PAUSE:
-            self._pause()
-        elif kind == SLOW_DISK:
-            self._slow_down()
-        elif kind == HANGING_DISK:
-            self._hang()
-        elif kind == STOP:
-            self._stop_member()
-        elif kind == TRANSFER:
-            self._transfer()
-        elif kind == MEMBERS:
-            self._change_members()
-        elif kind == STORM:
-            self._storm()
-        elif kind == CAMPAIGN:
-            self._campaign()
+            self._partitions.cut_anywhere()
+        elif (chosen := self._victim()) is not None:
+            self._strike(kind, chosen)
+
+    def _strike(self, kind: str, victim: SimulatedProcess) -> None:
+        if not self._is_stopped:
+            self._strikes[kind](victim)
 
     def _victim(self) -> SimulatedProcess | None:
         """Return a running member, the leader more often than others."""
@@ -105,19 +131,10 @@ class Nemesis:
 
     # -- the kinds of faults
 
-    def _crash(self) -> None:
+    def _crash(self, victim: SimulatedProcess) -> None:
         cluster, rng = self._cluster, self._rng
-        if cluster.settings.replay_seconds and rng.random() < 0.4:
-            self._begin_outage()
-            return
-        if rng.random() < 0.15:
-            victims = list(cluster.running())
-        else:
-            victims = [victim for victim in [self._victim()] if victim is not None]
-        power = rng.random() < 0.7
-        for victim in victims:
-            cluster.crash(victim.member_id, power=power)
-            cluster.schedule.call_later(self._later(rng.choice((0.05, 1.0))), cluster.start, victim.member_id)
+        cluster.crash(victim.member_id, power=rng.random() < 0.7)
+        cluster.schedule.call_later(self._later(rng.choice((0.002, 0.05, 1.0))), cluster.start, victim.member_id)
 
     def _begin_outage(self) -> None:
         """One member fails, and later all. Then one may lead during its replay, while the first is far behind."""
@@ -133,17 +150,11 @@ class Nemesis:
                 cluster.crash(member, power=True)
                 cluster.schedule.call_later(self._later(0.1), cluster.start, member)
 
-    def _stop_member(self) -> None:
-        victim = self._victim()
-        if victim is not None:
-            self._cluster.stop(victim.member_id)
-
-    def _tear(self) -> None:
+    def _tear(self, victim: SimulatedProcess) -> None:
         """Let a member die in one of its next writes. Sometimes its machine loses power soon after it runs again."""
-        victim = self._victim()
-        if victim is None:
-            return
-        victim.wal.tear = self._rng.choice((0, 1, 1, 2, 3, 3))  # odd: most often between a write and its sync
+        victim.wal.tear = self._rng.choice(
+            (0, 1, 1, 1, 1, 1, 1, 2, 3, 5)
+        )  # odd: most often between a write and its sync
         self._cluster.trace.add(victim.member_id, "tear", f"after {victim.wal.tear} steps")
         if self._rng.random() < 0.5:
             self._cluster.schedule.call_later(self._later(0.4), self._cut_power, victim)
@@ -154,114 +165,52 @@ class Nemesis:
             cluster.crash(member, power=True)
             cluster.schedule.call_later(self._later(0.5), cluster.start, member)
 
-    def _cut(self) -> None:
-        cluster, rng = self._cluster, self._rng
-        members = cluster.addresses()
-        if len(members) < 2:
-            return
-        leader = cluster.leader()
-        if leader is not None and rng.random() < 0.5:
-            one_side = {leader.member_id}
-            if len(members) > 3 and rng.random() < 0.5:  # the old leader keeps a member, which goes on asking it
-                one_side.add(rng.choice(leader.server.raft.conf_state.learners or members))
-        else:
-            one_side = set(rng.sample(members, rng.randrange(1, len(members))))
-        pairs = [(a, b) for a in members for b in members if (a in one_side) != (b in one_side)]
-        if rng.random() < 0.3:  # one way only
-            pairs = [(a, b) for a, b in pairs if a in one_side]
-        elif rng.random() < 0.2:  # only half of the directions are cut
-            pairs = rng.sample(pairs, (len(pairs) + 1) // 2)
-        elif rng.random() < 0.3:  # one member still hears both sides
-            bridge = rng.choice(members)
-            pairs = [pair for pair in pairs if bridge not in pair]
-        cluster.network.cut = set(pairs)
-        if rng.random() < 0.3:
-            for member, caller in sorted(pairs):
-                cluster.network.refuse(member, caller)
-        self._partition += 1
-        cluster.trace.add(0, "cut", " ".join([f"{a}>{b}" for a, b in sorted(pairs)]))
-        cluster.schedule.call_later(self._later(2.5), self._join, self._partition)
-        if leader is not None and leader.member_id in one_side and cluster.settings.has_quick_elections:
-            others = [process for process in cluster.running() if process.member_id not in one_side]
-            if others:
-                self._start_election(max(others, key=lambda process: process.server.raft.last_index))
-
-    def _join(self, partition: int) -> None:
-        if partition == self._partition:
-            self._cluster.network.cut.clear()
-            self._cluster.trace.add(0, "join")
-
-    def _pause(self) -> None:
-        victim = self._victim()
-        if victim is not None:
-            self._cluster.trace.add(victim.member_id, "pause")
-            victim.loop.pause()
-            self._cluster.schedule.call_later(self._later(1.5), self._resume, victim)
+    def _pause(self, victim: SimulatedProcess) -> None:
+        self._cluster.trace.add(victim.member_id, "pause")
+        victim.loop.pause()
+        self._cluster.schedule.call_later(self._later(1.5), self._resume, victim)
 
     def _resume(self, victim: SimulatedProcess) -> None:
         self._cluster.trace.add(victim.member_id, "resume")
         victim.loop.resume()
 
-    def _slow_down(self) -> None:
-        victim = self._victim()
-        if victim is not None:
-            victim.sync_factor = self._rng.choice((10.0, 50.0))
-            self._cluster.trace.add(victim.member_id, "slow", f"{victim.sync_factor}")
-            self._cluster.schedule.call_later(self._later(1.5), self._speed_up, victim)
+    def _slow_down(self, victim: SimulatedProcess) -> None:
+        victim.sync_factor = self._rng.choice((10.0, 50.0))
+        self._cluster.trace.add(victim.member_id, "slow", f"{victim.sync_factor}")
+        self._cluster.schedule.call_later(self._later(1.5), self._speed_up, victim)
 
     def _speed_up(self, victim: SimulatedProcess) -> None:
         victim.sync_factor = 1.0
 
-    def _hang(self) -> None:
+    def _hang(self, victim: SimulatedProcess) -> None:
         """Let a disk finish nothing for some seconds: the leader may change twice in that time."""
-        victim = self._victim()
-        if victim is not None:
-            seconds = self._later(2.0)
-            self._cluster.trace.add(victim.member_id, "hang", f"{seconds:.1f} s")
-            victim.hang(seconds, with_store=self._rng.random() < 0.5)
+        seconds = self._later(2.0)
+        self._cluster.trace.add(victim.member_id, "hang", f"{seconds:.1f} s")
+        victim.hang(seconds, with_store=self._rng.random() < 0.5)
+
+    def _hold_apply(self, victim: SimulatedProcess) -> None:
+        seconds = self._later(1.0)
+        self._cluster.trace.add(victim.member_id, "hold", f"{seconds:.1f} s")
+        victim.backend.congested_until = victim.loop.time() + seconds
 
     def _transfer(self) -> None:
         leader = self._cluster.leader()
         if leader is not None:
-            transferee = self._rng.choice(leader.server.raft.conf_state.voters)
-            transfer = leader.server.cluster.leader_transfer
-            self._cluster.trace.add(leader.member_id, "transfer", f"to {transferee}")
-            self._cluster.ask_member(leader, f"lead {transferee}", lambda: transfer.move_leader(transferee))
+            self._cluster.move_leader(leader, self._rng.choice(leader.server.raft.conf_state.voters))
 
-    def _campaign(self) -> None:
-        """Let some members start an election now: safety must not depend on clocks."""
+    def _campaign(self, victim: SimulatedProcess) -> None:
+        """Let the victim, another member, or both start an election now. Safety must not depend on clocks."""
         running = list(self._cluster.running())
-        for process in self._rng.sample(running, min(len(running), self._rng.randrange(1, 3))):
-            self._start_election(process)
+        supporters = self._rng.choice((running, []))
+        for process in self._rng.sample([victim, self._rng.choice(running)], self._rng.randrange(1, 3)):
+            self._cluster.start_election(process, supporters=supporters)
 
-    def _start_election(self, process: SimulatedProcess) -> None:
-        self._cluster.trace.add(process.member_id, "campaign")
-        process.server.raft.campaign()
-        process.server.raft_loop.schedule()
-
-    def _change_members(self) -> None:
-        """Add, promote or remove a member, by a request to any member."""
-        cluster, rng = self._cluster, self._rng
-        leader, running = cluster.leader(), list(cluster.running())
-        if leader is None:
-            return
-        through = rng.choice(running)
-        conf_state = leader.server.raft.conf_state
-        voters, learners = sorted(conf_state.voters), sorted(conf_state.learners)
-        if learners and rng.random() < 0.6:
-            if rng.random() < 0.8:
-                cluster.promote_member(through, learners[0])
-            else:
-                cluster.remove_member(through, learners[0])
-        elif len(voters) + len(learners) < MEMBERS_MAX and (len(voters) <= VOTERS_MIN or rng.random() < 0.5):
-            if len(voters) > 1 and cluster.settings.strict_reconfig_check and rng.random() < 0.4:
-                # The quorum checks allow as many of these as the others can bear. Only the leader is asked, because
-                # another member may not know the newest members. A second member is always allowed, so it must start.
-                cluster.add_member(leader, is_learner=False, is_absent=True)
-            else:
-                cluster.add_member(through, is_learner=rng.random() < 0.6)
-        elif len(voters) > VOTERS_MIN:
-            cluster.remove_member(through, rng.choice(voters))
+    def _lull(self) -> None:
+        """Let the clients be silent for a while. Each write spreads the commit index, and so ends many rare states."""
+        cluster, seconds = self._cluster, min(self._later(1.0), 2.0)
+        cluster.trace.add(0, "lull", f"{seconds:.1f} s")
+        for client in cluster.clients:
+            client.silent_until = cluster.schedule.now + seconds
 
     def _storm(self) -> None:
         network = self._cluster.network

@@ -4,10 +4,12 @@ Rules
   * The receiver gets a copy: members share no objects, and an entry's `request` stays with the sender.
   * Proposals and snapshots are never repeated. The streams between members repeat nothing, and raft would take a
     repeated proposal for a new one. Raft must tolerate repeats of all other messages.
-  * A snapshot is sent with the database that it was taken from; the sender is told whether it arrived.
+  * A snapshot is sent with the database that it was taken from; the sender is told whether it arrived. On a lossy
+    network, it may take one for lost that arrives later.
   * If an append is lost, the sender is sometimes told (`report_unreachable`), as by a broken connection.
   * A member that is down refuses connections. The others learn that, unless its machine has lost power or is cut
     off, and they learn that a proposal to it was never sent. A cut may refuse connections, too, as a firewall does.
+  * A stalled link loses nothing, and delivers its messages afterwards.
   * A member with another cluster id than the sender gets nothing, as with the real transport.
 """
 
@@ -29,6 +31,7 @@ from etcdkit.sim.trace import Trace
 HELD_UP_SECONDS_MAX: Final = 3.0
 # Longest transfer of a snapshot.
 SNAPSHOT_SECONDS_MAX: Final = 0.5
+UNSURE_SNAPSHOT_SHARE: Final = 0.3
 
 
 OnDone = Callable[[bool], None]
@@ -51,7 +54,7 @@ class RunningMember(Protocol):
 
 
 class Network:
-    """See the top of the file. The nemesis changes `loss`, `duplication`, `reordering` and `cut`."""
+    """See the top of the file. The nemesis changes the public fields."""
 
     def __init__(
         self,
@@ -72,8 +75,12 @@ class Network:
         self.duplication = settings.duplication
         self.reordering = settings.reordering
         self.cut: set[tuple[int, int]] = set()  # blocked directions: (from, to)
+        self.stalled_until: dict[tuple[int, int], float] = {}  # by direction
+        self.lag_seconds: dict[int, float] = {}  # added to all messages of a member
 
     def heal(self) -> None:
+        self.stalled_until.clear()
+        self.lag_seconds.clear()
         self.cut.clear()
         self.loss = self.duplication = self.reordering = 0.0
 
@@ -126,7 +133,13 @@ class Network:
             return
         self._trace.add(sender, "send", describe(message))
         arrive = partial(self._arrive, self._cluster_of(sender))
-        self._schedule.call_later(self._delay(message), arrive, copy_message(message), tables, on_done)
+        leaves_at = self._schedule.now + self.lag_seconds.get(sender, 0.0)
+        if on_done is None:  # a snapshot has a connection of its own
+            leaves_at = max(leaves_at, self.stalled_until.get((sender, to), 0.0))
+        elif self.loss and rng.random() < UNSURE_SNAPSHOT_SHARE:
+            self._schedule.call_later(self._delay(message), on_done, False)
+            leaves_at, on_done = leaves_at + rng.random() * SNAPSHOT_SECONDS_MAX, None
+        self._schedule.call_at(leaves_at + self._delay(message), arrive, copy_message(message), tables, on_done)
         if self.duplication and message.type not in (MSG_PROP, MSG_SNAP) and rng.random() < self.duplication:
             self._schedule.call_later(self._delay(message), arrive, copy_message(message), None, None)
 

@@ -7,6 +7,7 @@ they are removed. An unknown member that sends something becomes known as a remo
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from typing import Final
 
 from etcdkit.pb.raft_values import Message
@@ -35,8 +36,13 @@ class VirtualPeers:
         *,
         on_send: Callable[[Sequence[Message]], None],
         versions: Mapping[int, str],
+        stepping: Callable[[Message], AbstractContextManager[None]] = lambda message: nullcontext(),
     ) -> None:
-        """`on_send` sees all messages before they leave. `versions` are those that the members announce."""
+        """`on_send` sees all messages before they leave, and `stepping` surrounds the handling of those that arrive.
+
+        `versions` are those that the members announce.
+        """
+        self._stepping = stepping
         self._versions = versions
         self._member_id = member_id
         self.receiver = receiver
@@ -74,6 +80,7 @@ class VirtualPeers:
                 on_done(ok)
 
         if message.to in self._known:
+            self._on_send([message])
             job = database.job
             assert isinstance(job, VirtualExport) and job.tables is not None
             self._network.send_snapshot(message, job.tables, lambda ok: self._loop.enter(finish, ok))
@@ -108,10 +115,15 @@ class VirtualPeers:
         self._active_since.setdefault(sender, self._loop.time())
         if message.snapshot is not None and tables is not None:
             self._disk.received[message.snapshot.index] = tables  # durable before raft gets the message
-            self._loop.create_task(self.receiver.receive_snapshot(message, f"{message.snapshot.index}.snap.db"))
+            self._loop.create_task(self._receive_snapshot(message, f"{message.snapshot.index}.snap.db"))
         else:
-            self.receiver.receive(message)
+            with self._stepping(message):
+                self.receiver.receive(message)
         return True
+
+    async def _receive_snapshot(self, message: Message, path: str) -> None:
+        with self._stepping(message):
+            await self.receiver.receive_snapshot(message, path)
 
     def disconnected(self, member_id: int) -> None:
         """The other member is down, or cut off."""

@@ -11,15 +11,16 @@ import logging
 import random
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import asdict, replace
 from functools import partial
 from typing import Any, Final
 
 from etcdkit.base.behavior import AUTO
-from etcdkit.base.errors import EtcdError, Stopped
+from etcdkit.base.errors import EtcdError, LeaseNotFound, Stopped
 from etcdkit.base.invariant import MemberRemoved
 from etcdkit.embed.peer_api import build_peer_api
 from etcdkit.pb import rpc_pb2
-from etcdkit.pb.raft_values import Message
+from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.server.bootstrap.hard_state import complete_hard_state
 from etcdkit.server.bootstrap.own_version import settle_version
 from etcdkit.server.bootstrap.recover import Recovered, check_backend, commit_applied, prepare_backend
@@ -32,12 +33,14 @@ from etcdkit.sim.backend import Database, Tables
 from etcdkit.sim.backend_jobs import JobBackend
 from etcdkit.sim.clock import ProcessKilled, ProcessLoop, as_any
 from etcdkit.sim.context import Context
+from etcdkit.sim.cues import Rare
 from etcdkit.sim.disk import Disk
 from etcdkit.sim.disk_queue import DiskQueue
 from etcdkit.sim.http import Application
 from etcdkit.sim.peers import VirtualPeers
-from etcdkit.sim.requests import ClientOperation, Put, Range, Renew, V2Call, to_proposal, to_request_v2
+from etcdkit.sim.requests import ClientOperation, LeaseQuery, Put, Range, Renew, V2Call, to_proposal, to_request_v2
 from etcdkit.sim.server import ObservedServer
+from etcdkit.sim.settings import Settings
 from etcdkit.sim.wal import VirtualSnapshotter, VirtualWal
 from etcdkit.sim.watches import WatchStreams
 from etcdkit.state.apply.applier import Result
@@ -45,6 +48,7 @@ from etcdkit.state.mvcc.answer import SLICE_KVS, Answer
 from etcdkit.state.mvcc.validate import check_txn_request
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.state.v2store import V2Store
+from etcdkit.storage.wal import WalContents
 from etcdkit.transport.peer import Receiver
 
 TXN_OPS_MAX: Final = 128
@@ -120,9 +124,12 @@ class SimulatedProcess:
             recovered,
             self.backend,
             make_compactor(period_seconds=settings.auto_compaction_seconds, revisions=0, now=self.loop.time()),
+            self.disk,
         )
         # Only now: the recovery writes to the log before there is a server.
         self.wal.on_commit_noted, self.wal.on_synced = self._check_noted_commit, self.server.applier.report
+        observer = self.server.observer
+        self.wal.on_entries, self.wal.on_snapshot_saved = observer.on_write, observer.on_snapshot_saved
         if settings.replay_seconds and recovered.hard_state.term > 1:  # a new cluster has nothing to replay
             log = range(recovered.snapshot.index + 1, self.server.raft.last_index + 1)
             self.server.applier.slow_down(
@@ -151,6 +158,7 @@ class SimulatedProcess:
             commit_seconds=settings.commit_seconds,
             congested_steps=settings.congested_steps,
         )
+        self._name_rare_states(snapshot, log.contents)
         if snapshot.index > self.backend.consistent_index:
             # The crash came after the snapshot's WAL record, and before the new database replaced the old one.
             self.backend.replace(Database([table.copy() for table in disk.received[snapshot.index]]))
@@ -178,6 +186,15 @@ class SimulatedProcess:
             recovered.hard_state.vote = 0
         return recovered
 
+    def _name_rare_states(self, snapshot: Snapshot, log: WalContents) -> None:
+        give, applied = partial(self._context.cues.give, self.member_id), self.backend.consistent_index
+        if snapshot.index > applied:
+            give(Rare.RESTART_IN_INSTALL)
+        if applied > log.hard_state.commit:
+            give(Rare.RESTART_BEFORE_COMMIT)
+        if sum(change.index > max(applied, log.hard_state.commit) for change in log.entries.conf_changes()) > 1:
+            give(Rare.RESTART_WITH_TORN_CHANGES)
+
     def _connect(self, receiver: Receiver) -> Any:
         self.peers = VirtualPeers(
             self.member_id,
@@ -185,7 +202,8 @@ class SimulatedProcess:
             self._context.network,
             self.loop,
             self.disk,
-            on_send=self._check_messages,
+            on_send=lambda messages: self.server.observer.on_send(messages),
+            stepping=lambda message: self.server.observer.stepping(message),
             versions=self._context.announced,
         )
         return self.peers
@@ -258,11 +276,12 @@ class SimulatedProcess:
         auth_info = AuthInfo(operation.user, auth.revision) if auth.is_enabled else None
         if auth_info is not None:
             operation.login = (auth_info.username, auth_info.revision)
+        if isinstance(operation.request, Renew | LeaseQuery):
+            self._submit_lease_call(operation, operation.request)
+            return
+        self.server.observer.on_request(operation)
         if isinstance(operation.request, V2Call):
             service.submit_v2(number, to_request_v2(operation.request))
-        elif isinstance(operation.request, Renew):
-            self.server.leases.renewer.renew(operation.request.lease, lambda answer: self._renewed(number, answer))
-            return
         else:
             kind, message = to_proposal(operation.request)
             if isinstance(operation.request, Range):
@@ -280,11 +299,25 @@ class SimulatedProcess:
         if self._context.faults.acknowledges_early and isinstance(operation.request, Put):
             self._context.on_result(number, Answer(self.server.store.current_revision + 1, b""))
 
-    def _renewed(self, number: int, answer: int | EtcdError) -> None:
-        self._context.on_result(number, answer if isinstance(answer, EtcdError) else Answer(0, b"%d" % answer))
+    def _submit_lease_call(self, operation: ClientOperation, request: Renew | LeaseQuery) -> None:
+        server, renewer = self.server, self.server.leases.renewer
+
+        def answer(ttl: int | EtcdError) -> None:
+            server.observer.leases.check_answer(operation, request, ttl)
+            self._context.on_result(operation.number, ttl if isinstance(ttl, EtcdError) else Answer(0, b"%d" % ttl))
+
+        async def query() -> None:
+            response = await renewer.time_to_live(rpc_pb2.LeaseTimeToLiveRequest(ID=request.lease, keys=True))
+            answer(response.TTL if response.grantedTTL else LeaseNotFound())  # the API tells both in the same way
+
+        if isinstance(request, LeaseQuery):
+            server.tasks.start_request(query(), answer)
+        else:
+            (renewer.renew_soon if request.is_periodic else renewer.renew)(request.lease, answer)
 
     def _deliver(self, answers: Sequence[tuple[int, Result]]) -> None:
         for number, result in answers:
+            self.server.observer.on_result(number, result)
             self._context.on_result(number, result)
 
     # -- the network
@@ -301,6 +334,7 @@ class SimulatedProcess:
         self.loop.enter(self.server.raft_loop.report_unreachable, member_id)
 
     def report_unsent(self, proposal: Message) -> None:
+        self._context.history.attempts.note_unsent(proposal.entries, proposal.term)
         self.loop.enter(self.server.peers.report_unsent, proposal)
 
     def report_down(self, member_id: int) -> None:
@@ -315,16 +349,9 @@ class SimulatedProcess:
         assert self.peers is not None
         self.loop.enter(self.peers.receiver.on_removed_here)
 
-    def _check_messages(self, messages: Sequence[Message]) -> None:
-        history = self._context.history
-        history.note_commits(self.server.raft_core)
-        for message in messages:
-            history.note_message(message)
-
     def _check_noted_commit(self, index: int, term: int) -> None:
-        history = self._context.history
-        history.note_commits(self.server.raft_core)
-        history.check_committed(self.member_id, index, term)
+        self.server.observer.look()
+        self._context.history.check_committed(self.member_id, index, term)
 
     # -- stop
 
@@ -353,9 +380,9 @@ class SimulatedProcess:
         return self.disk.lose_power(self._rng) if power else 0
 
 
-def _server_settings(settings: Any, number: int, behave_as: str) -> ServerSettings:
+def _server_settings(settings: Settings, number: int, behave_as: str) -> ServerSettings:
     """Return the shipped settings, with limits so low that a short run reaches them."""
-    return ServerSettings(
+    common = ServerSettings(
         name=f"m{number}",
         behave_as=behave_as,
         avoid_leadership=number in settings.avoiding_leadership,
@@ -374,3 +401,5 @@ def _server_settings(settings: Any, number: int, behave_as: str) -> ServerSettin
         compact_hash_check_time_seconds=2.0,
         corrupt_check_time_seconds=3.0 if settings.corruption_checks else 0.0,
     )
+    flags = settings.find_flags(number)
+    return common if flags is None else replace(common, **asdict(flags))

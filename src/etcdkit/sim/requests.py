@@ -115,6 +115,14 @@ class Renew:
     """Keeps a lease alive. Only the leader answers it; other members forward it. It never enters the log."""
 
     lease: int
+    is_periodic: bool = False  # it may wait a moment for others
+
+
+@dataclass(frozen=True, slots=True)
+class LeaseQuery:
+    """Asks for the remaining TTL and the keys of a lease. It goes the way of `Renew`."""
+
+    lease: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,7 +142,8 @@ class AuthChange:
     key: bytes = b""
 
 
-Request = Put | Delete | Range | Txn | Compact | V2Call | LeaseGrant | LeaseRevoke | Renew | AlarmCall | AuthChange
+LeaseCall = Renew | LeaseQuery
+Request = Put | Delete | Range | Txn | Compact | V2Call | LeaseGrant | LeaseRevoke | LeaseCall | AlarmCall | AuthChange
 Login = tuple[bytes, int]  # user, and the auth revision at which it logged in; (b"", 0): no user
 Response = tuple[Any, ...]  # see `read_answer`
 Item = tuple[bytes, bytes, int, int, int]  # key, value, create revision, mod revision, version
@@ -185,7 +194,7 @@ class ClientOperation:
     @property
     def is_read(self) -> bool:
         """Reads never enter the log."""
-        return isinstance(self.request, Range | Renew)
+        return isinstance(self.request, Range | LeaseCall)
 
     def finish(self, now: int, outcome: str, revision: int = 0, response: Response = ()) -> ClientOperation:
         self.returned = now
@@ -312,7 +321,7 @@ def read_answer(request: Request, answer: Answer | EtcdError) -> Response:
     """Return the client's result, in a form that can be compared.
 
     Delete: ("deleted", n). Range: ("found", items). Txn: ("txn", succeeded, responses). LeaseGrant: ("granted", TTL).
-    Renew: ("renewed", TTL). All others: ("ok",).
+    Renew: ("renewed", TTL). LeaseQuery: ("remaining", TTL). All others: ("ok",).
     An error of the state machine: ("error", its name).
     V2Call: ("v2", action, value, value before), or ("v2 error", number).
     """
@@ -324,6 +333,8 @@ def read_answer(request: Request, answer: Answer | EtcdError) -> Response:
         return ("granted", rpc_pb2.LeaseGrantResponse.FromString(answer.body).TTL)
     if isinstance(request, Renew):
         return ("renewed", int(answer.body))
+    if isinstance(request, LeaseQuery):
+        return ("remaining", int(answer.body))
     if isinstance(request, Delete):
         return ("deleted", rpc_pb2.DeleteRangeResponse.FromString(answer.body).deleted)
     if isinstance(request, Range):

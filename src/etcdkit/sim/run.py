@@ -12,28 +12,35 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 from dataclasses import dataclass
-from itertools import pairwise
+from functools import partial
 from typing import Final
 
-from etcdkit.pb import rpc_pb2
-from etcdkit.sim.agreement import check_logs_match
-from etcdkit.sim.applier import read_v2_tree
 from etcdkit.sim.auto_join import AutoJoinCluster
 from etcdkit.sim.auto_join_nemesis import AutoJoinNemesis
 from etcdkit.sim.client import SimulatedClient
 from etcdkit.sim.clock import Schedule
-from etcdkit.sim.cluster import SimulatedCluster
+from etcdkit.sim.cluster import OperatorRequest, SimulatedCluster
+from etcdkit.sim.cues import Rare
 from etcdkit.sim.faults import NO_FAULTS, Faults
-from etcdkit.sim.lease_check import check_expiries, check_leases
-from etcdkit.sim.linearizability import HistoryCheck
-from etcdkit.sim.model import Model
 from etcdkit.sim.nemesis import Nemesis
 from etcdkit.sim.process import SimulatedProcess
-from etcdkit.sim.requests import ALL_KEYS, OK, Put, Range, Request, read_answer, to_proposal
+from etcdkit.sim.requests import (
+    ALL_KEYS,
+    OK,
+    LeaseGrant,
+    LeaseQuery,
+    LeaseRevoke,
+    Put,
+    Range,
+    Renew,
+    Request,
+)
 from etcdkit.sim.second_cluster import add_neighbour, found_again
 from etcdkit.sim.self_repair import RepairingCluster
 from etcdkit.sim.settings import (
+    MEMBERS,
     NEIGHBOUR,
+    TRANSFER,
     Settings,
     choose_settings,
     has_auto_join,
@@ -43,10 +50,11 @@ from etcdkit.sim.settings import (
     with_corrupt_stores,
     with_versions,
 )
+from etcdkit.sim.swarm import vary
 from etcdkit.sim.trace import Trace
+from etcdkit.sim.verdict import judge, list_leases
 from etcdkit.sim.versions import VersionOperator
 from etcdkit.sim.watch_client import WatchClient
-from etcdkit.state.alarm import CORRUPT
 
 # Time for the cluster to recover. Usually it takes one election. Without pre-vote, two voters whose clocks differ may
 # need many: each refused request for a vote delays the one that would be granted.
@@ -60,6 +68,8 @@ JOIN_WAITS_MAX: Final = 20
 PEACE_SECONDS: Final = 1.0
 # Then each member gets this many attempts to answer a request.
 PROBES_MAX: Final = 3
+# Longer than the timeout of a request.
+OPERATOR_SECONDS: Final = 10.0
 # Most faults that one run reports.
 FAULTS_TOLD_MAX: Final = 5
 
@@ -75,6 +85,7 @@ class Outcome:
     events: int
     operations: int
     counts: dict[str, int]
+    rare_states: frozenset[Rare]
 
 
 def run_seed(
@@ -91,6 +102,7 @@ def run_seed(
         events=run.schedule.number,
         operations=len(run.cluster.operations) if run.cluster is not None else 0,
         counts=dict(run.trace.counts),
+        rare_states=frozenset(run.cluster.cues.rare_counts if run.cluster is not None else ()),
     )
 
 
@@ -103,7 +115,7 @@ class Run:
 
     def __init__(self, seed: int, faults: Faults = NO_FAULTS, settings: Settings | None = None) -> None:
         self._rng = random.Random(seed)
-        chosen = choose_settings(random.Random(self._rng.random()))
+        chosen = vary(choose_settings(random.Random(self._rng.random())), random.Random(f"swarm {seed}"))
         if has_auto_join(seed):
             chosen = with_auto_join(chosen, random.Random(f"auto-join {seed}"))
         elif has_versions(seed):
@@ -156,7 +168,8 @@ class Run:
                 raise
             self.trace.add(0, "stranded")
         else:
-            self._judge(cluster)
+            if faults := judge(cluster):
+                raise Fault("\n".join(faults[:FAULTS_TOLD_MAX]))
             if isinstance(cluster, AutoJoinCluster) and self.settings.second_cluster:
                 self.trace.add(0, self.settings.second_cluster)
                 (add_neighbour if self.settings.second_cluster == NEIGHBOUR else found_again)(cluster, rng)
@@ -186,16 +199,15 @@ class Run:
         # A leader that cannot hand over its leadership takes seconds to stop.
         self._wait("a member did not stop", lambda: not any(each.is_stopping for each in cluster.processes.values()))
         # Without pre-votes, members that cannot win disturb the one that can, for as long as chance has it.
-        patience = HEALING_SECONDS if self.settings.pre_vote else 10 * HEALING_SECONDS
+        patience = HEALING_SECONDS if self.settings.have_all_pre_vote else 10 * HEALING_SECONDS
         self._wait("no leader", lambda: self._is_led(cluster), patience)
         self.schedule.run_until(self.schedule.now + PEACE_SECONDS)
         self._probe(cluster)
         self._settle(cluster)
 
     def _add_clients(self, cluster: SimulatedCluster) -> None:
-        for number in range(self.settings.clients):
-            client = self._make_client(cluster, number)
-            client.start()
+        for _ in range(self.settings.clients):
+            self._make_client(cluster).start()
         for number in range(self.settings.watchers):
             watcher = WatchClient(
                 number,
@@ -208,19 +220,8 @@ class Run:
             cluster.watchers.append(watcher)
             self.schedule.call_later(self._rng.random() * self.settings.chaos_seconds / 2, watcher.start_watching)
 
-    def _make_client(self, cluster: SimulatedCluster, number: int) -> SimulatedClient:
-        client = SimulatedClient(
-            number,
-            self.schedule,
-            self.trace,
-            random.Random(self._rng.random()),
-            self.settings,
-            cluster.operations,
-            ask=cluster.ask,
-            choose_member=cluster.choose_member,
-        )
-        cluster.clients.append(client)
-        return client
+    def _make_client(self, cluster: SimulatedCluster) -> SimulatedClient:
+        return cluster.add_client(random.Random(self._rng.random()))
 
     def _wait(self, what: str, is_done: Callable[[], bool], seconds: float = HEALING_SECONDS) -> None:
         """Let time pass until `is_done`. Raise Fault if it takes longer than `seconds`."""
@@ -248,7 +249,7 @@ class Run:
         return is_newest and self._is_led(cluster)
 
     def _probe(self, cluster: SimulatedCluster) -> None:
-        """Check that every member answers a write and a linearizable read."""
+        """Check that every member answers a write and a linearizable read, and the other requests of this run."""
         for client in cluster.clients:
             client.is_stopped = True
         self._wait("clients without an answer", lambda: all(client.is_idle for client in cluster.clients))
@@ -261,6 +262,51 @@ class Run:
         for member in sorted(cluster.processes):
             self._ask(cluster, member, Put(b"probe", b"%d" % member))
             self._ask(cluster, member, Range(ALL_KEYS, ALL_KEYS))
+        if self.settings.lease_share:
+            self._probe_lease(cluster)
+        if MEMBERS in self.settings.troubles:
+            self._probe_changes(cluster)
+        if TRANSFER in self.settings.troubles and not self.settings.avoiding_leadership:
+            self._ask_operator(cluster, "a leader transfer", lambda leader: _move_to_any_voter(cluster, leader))
+
+    def _probe_lease(self, cluster: SimulatedCluster) -> None:
+        lease, members = len(cluster.operations) + 1, sorted(cluster.processes)
+        self._ask(cluster, members[0], LeaseGrant(lease, 4))
+        for member in members:
+            self._ask(cluster, member, Renew(lease))
+            self._ask(cluster, member, LeaseQuery(lease))
+        self._ask(cluster, members[-1], LeaseRevoke(lease))
+
+    def _probe_changes(self, cluster: SimulatedCluster) -> None:
+        """Check that a member can get a new URL, and that a learner can be promoted."""
+
+        def choose() -> SimulatedProcess:
+            return self._rng.choice(list(cluster.running()))
+
+        def promote(leader: SimulatedProcess) -> OperatorRequest | None:
+            state = leader.server.raft.conf_state
+            have_all_run = cluster.disks.keys() >= {*state.voters, *state.learners}
+            return cluster.promote_member(choose(), state.learners[0]) if state.learners and have_all_run else None
+
+        self._ask_operator(cluster, "a new URL", lambda leader: cluster.move_member(choose(), leader.member_id))
+        self._ask_operator(cluster, "a promotion", promote)
+
+    def _ask_operator(
+        self, cluster: SimulatedCluster, what: str, send: Callable[[SimulatedProcess], OperatorRequest | None]
+    ) -> None:
+        """Repeat a request until it succeeds. `send` gets the leader, and returns None if there is nothing to do."""
+        for _ in range(PROBES_MAX):
+            self._wait("members did not catch up", lambda: self._is_led(cluster) and _have_caught_up(cluster))
+            leader = cluster.leader()
+            assert leader is not None
+            request = send(leader)
+            if request is None:
+                return
+            self.schedule.run_until(self.schedule.now + OPERATOR_SECONDS, partial(getattr, request, "is_over"))
+            if request.has_succeeded:
+                return
+            self.schedule.run_until(self.schedule.now + PEACE_SECONDS)
+        raise Fault(f"in peace: {what} fails")
 
     def _drop_strangers(self, cluster: SimulatedCluster) -> None:
         """Stop processes that are not members. No change is pending, so they were removed, or never added."""
@@ -278,7 +324,7 @@ class Run:
         Even without faults a write may get no answer, as in etcd: if its entry arrives inside a snapshot, or if a
         message that was delayed for long causes a change of the leader.
         """
-        client = self._make_client(cluster, len(cluster.clients))
+        client = self._make_client(cluster)
         client.is_stopped = True
         for _ in range(PROBES_MAX):
             client.member = member
@@ -302,7 +348,7 @@ class Run:
 
         self._wait("members did not apply everything", have_applied)
         processes = cluster.processes.values()  # also those that wait for their disks at this moment
-        self._wait("leases did not end", lambda: not any(_leases_of(process) for process in processes))
+        self._wait("leases did not end", lambda: not any(list_leases(process) for process in processes))
         revision = max(process.server.store.current_revision for process in processes)
         # The leader still proposes to remove expired v2 keys, so both must be true at the same time.
         self._wait(
@@ -310,46 +356,10 @@ class Run:
             lambda: have_applied() and all(watcher.knows(revision) for watcher in cluster.watchers),
         )
 
-    # -- the verdict
 
-    def _judge(self, cluster: SimulatedCluster) -> None:
-        order = cluster.history.order
-        # The samples of so short a period are coarse, and clocks differ.
-        kept_seconds = self.settings.auto_compaction_seconds / 2 / (1 + self.settings.clock_skew)
-        history = HistoryCheck(cluster.operations, kept_seconds=kept_seconds)
-        faults = history.run(order)
-        faults += check_leases(cluster.operations, history.expired_at, skew=self.settings.clock_skew)
-        faults += check_expiries(cluster.operations, cluster.history.list_expiries(), skew=self.settings.clock_skew)
-        for watcher in cluster.watchers:
-            faults += watcher.check(history.model)
-        processes = list(cluster.running())
-        for process in processes:
-            faults += self._check_state(process, history.model)
-            faults += _check_v2_tree(process, history.model)
-            faults += _check_leases(process, history.model)
-        for first, second in pairwise(processes):
-            check_logs_match(first.server.raft._storage, second.server.raft._storage)
-            if first.server.membership.get_members() != second.server.membership.get_members():
-                faults.append(f"{first.member_id} and {second.member_id} know different members")
-            if first.server.store.hash_kv() != second.server.store.hash_kv():
-                faults.append(f"{first.member_id} and {second.member_id} have different hashes")
-        if faults:
-            raise Fault("\n".join(faults[:FAULTS_TOLD_MAX]))
-
-    def _check_state(self, process: SimulatedProcess, model: Model) -> list[str]:
-        store = process.server.store
-        store.end_read_holds()  # the run is over: no reader or watcher gets another turn
-        store.hold_for_watchers(store.current_revision)
-        while not store.compact_step():
-            continue
-        process.server.raft._storage.check_invariants()
-        request = Range(ALL_KEYS, ALL_KEYS)
-        found = read_answer(request, store.range(to_proposal(request)[1]))
-        if found != ("found", model.items()) or store.current_revision != model.revision:
-            return [f"{process.member_id} holds {found} at {store.current_revision}, not {model.items()}"]
-        if max(0, store.compact_revision) != max(0, model.compacted):
-            return [f"{process.member_id} is compacted at {store.compact_revision}, not {model.compacted}"]
-        return []
+def _move_to_any_voter(cluster: SimulatedCluster, leader: SimulatedProcess) -> OperatorRequest | None:
+    others = [each for each in leader.server.raft.conf_state.voters if each != leader.member_id and cluster.find(each)]
+    return cluster.move_leader(leader, others[0]) if others else None
 
 
 def _have_caught_up(cluster: SimulatedCluster) -> bool:
@@ -359,28 +369,3 @@ def _have_caught_up(cluster: SimulatedCluster) -> bool:
         return False
     committed = leader.server.raft.committed_index
     return all(process.server.raft.applied_index >= committed for process in cluster.running())
-
-
-def _leases_of(process: SimulatedProcess) -> dict[int, set[bytes]]:
-    """Return the keys of each lease."""
-    lessor = process.server.state.lessor
-    known = rpc_pb2.LeaseLeasesResponse.FromString(lessor.leases().body).leases
-    return {lease.ID: set(lessor.keys_of(lease.ID)) for lease in known}
-
-
-def _check_leases(process: SimulatedProcess, model: Model) -> list[str]:
-    process.server.state.lessor.check_invariants()
-    leases = _leases_of(process)
-    faults = (
-        [] if leases == model.leases else [f"{process.member_id} has the leases {leases} instead of {model.leases}"]
-    )
-    if process.server.state.alarms.is_raised(CORRUPT):
-        faults.append(f"{process.member_id} reports corruption")
-    return faults
-
-
-def _check_v2_tree(process: SimulatedProcess, model: Model) -> list[str]:
-    v2store = process.server.state.v2store
-    v2store.check_invariants()
-    tree = read_v2_tree(v2store)
-    return [] if tree == model.v2 else [f"{process.member_id} has the v2 tree {tree} instead of {model.v2}"]

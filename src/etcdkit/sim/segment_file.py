@@ -2,7 +2,8 @@
 
     write       changes 512-byte sectors; their old versions are kept
     sync        makes the newest version of each sector durable; the old ones are deleted
-    power cut   sets each unsynced sector to any of its versions; a file that grew may get an old size
+    power cut   sets each unsynced sector to any of its versions; a file that grew may get an old size.
+                Or it keeps the records up to any one: with other sizes of entries, a sector would end there
 
 A disk writes a sector completely or not at all, and unsynced ones in any order: the last may survive and the first be
 lost.
@@ -13,6 +14,7 @@ from __future__ import annotations
 import random
 
 from etcdkit.storage.wal.names import SegmentName
+from etcdkit.storage.wal.record import FRAME_HEAD_BYTES, LENGTH_MASK
 from etcdkit.storage.wal.segment import SECTOR_BYTES
 
 
@@ -24,6 +26,7 @@ class SegmentFile:
         self.data = bytearray(size_bytes)
         self._versions: dict[int, list[bytes]] = {}  # sector -> its old versions since the last sync, oldest first
         self._sizes: list[int] = []  # old sizes of the file since the last sync, if it grew
+        self._unsynced = range(0)  # the bytes that were written since the last sync
 
     @property
     def is_synced(self) -> bool:
@@ -37,10 +40,12 @@ class SegmentFile:
         for sector in range(offset // SECTOR_BYTES, -(-end // SECTOR_BYTES)):
             self._versions.setdefault(sector, []).append(self._read(sector))
         self.data[offset:end] = data
+        self._unsynced = range(self._unsynced.start if self._unsynced else offset, end)
 
     def sync(self) -> None:
         self._versions.clear()
         self._sizes.clear()
+        self._unsynced = range(0)
 
     def truncate(self, end: int) -> None:
         """Cut the file at `end`, durably."""
@@ -63,6 +68,20 @@ class SegmentFile:
             del self.data[rng.choice(self._sizes) :]
         self.sync()
         return lost
+
+    def cut_between_records(self, rng: random.Random) -> int:
+        """Lose the unsynced records from any one on, most often only the last; return how many sectors changed."""
+        starts, position, end = [], self._unsynced.start, self._unsynced.stop
+        while position < end:
+            starts.append(position)
+            length = int.from_bytes(self.data[position : position + FRAME_HEAD_BYTES], "little") & LENGTH_MASK
+            position += FRAME_HEAD_BYTES + -(-length // 8) * 8
+        self.sync()
+        if not starts:
+            return 0
+        cut = rng.choice((starts[-1], rng.choice(starts)))
+        self.data[cut:end] = bytes(end - cut)
+        return (end - 1) // SECTOR_BYTES - cut // SECTOR_BYTES + 1
 
     def _read(self, sector: int) -> bytes:
         return bytes(self.data[sector * SECTOR_BYTES : (sector + 1) * SECTOR_BYTES])

@@ -113,5 +113,3 @@ class RepairingCluster(SimulatedCluster):
         del self._attempts[member]
         self._corrupt.remove(member)
         self.start(member)
-        if process := self.find(member):
-            self.history.check_vote_kept(member, process.server.recovered.hard_state)

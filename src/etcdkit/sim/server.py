@@ -1,11 +1,11 @@
-"""The server of a simulated member: the shipped one, observed after each turn."""
+"""The server of a simulated member: the shipped one, with its observer."""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
+from typing import Any, Final
 
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.config import RaftConfig
@@ -13,13 +13,19 @@ from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.consensus.interfaces import EntryApplier
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.environment import Environment
+from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import Server
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.upkeep.compaction_policy import Compactor
-from etcdkit.sim.applier import ReportingApplier, read_v2_tree
+from etcdkit.sim.applier import ReportingApplier
 from etcdkit.sim.clock import ProcessLoop, as_any
 from etcdkit.sim.context import Context
+from etcdkit.sim.disk import Disk
+from etcdkit.sim.rules.member import ObservedMember
+from etcdkit.sim.rules.observer import MemberObserver
 from etcdkit.storage.backend.bucket_store import ServerBackend
+
+INVARIANT_TURNS: Final = 3
 
 
 class SlowSlices:
@@ -38,7 +44,7 @@ class FailedMember(Exception):
 
 
 class ObservedServer(Server):
-    """Checks raft's invariants, and tells the shared history what this member does."""
+    """Checks raft's invariants, and tells its observer what this member does."""
 
     def __init__(
         self,
@@ -48,16 +54,33 @@ class ObservedServer(Server):
         recovered: Recovered,
         backend: ServerBackend,
         compactor: Compactor | None,
+        disk: Disk,
     ) -> None:
         self._context = context
+        self._turns = 0
         context.history.check_start(recovered.member_id, recovered.hard_state.term)
         super().__init__(environment, settings, recovered, backend, compactor)
         self.raft_core = self.raft._raft
+        if context.settings.checkpoint_seconds:  # no flag sets it
+            self.state.lessor._checkpoint_interval_seconds = context.settings.checkpoint_seconds
+        self.observer = MemberObserver(
+            ObservedMember(
+                context=context,
+                server=self,
+                raft=self.raft_core,
+                disk=disk,
+                durable=as_any(recovered.wal).durable,
+                clock_rate=as_any(environment.loop).rate,
+            )
+        )
+        self.observer.on_start()
+
+    async def start(self, listener: ApiListener) -> None:
+        await super().start(listener)
+        self.raft_loop._reads = self.observer.reads
 
     def _build_raft_loop(self, loop: asyncio.AbstractEventLoop, applier: EntryApplier) -> RaftLoop:
-        self.applier = ReportingApplier(
-            applier, self._context.history, self.member_id, self.backend, self.state.v2store
-        )
+        self.applier = ReportingApplier(applier, self._context.history, self.member_id, self.backend, self.state)
         return super()._build_raft_loop(as_any(SlowSlices(as_any(loop), self.applier)), self.applier)
 
     def _limit(self, config: RaftConfig) -> RaftConfig:
@@ -73,27 +96,35 @@ class ObservedServer(Server):
 
     def after_turn(self, applied_index: int) -> None:
         self.applier.end_turn()
-        history = self._context.history
-        history.note_commits(self.raft_core)  # first: the end of the turn may cut these entries from the log
+        self.observer.look()  # first: the end of the turn may cut entries from the log
         super().after_turn(applied_index)
-        self.raft._node.check_invariants()
-        if self.raft.is_leader:
-            history.note_leader(self.raft_core)
+        self.observer.on_turn_end()
+        # They read all progress and the log's tail. What breaks them stays broken for many turns.
+        self._turns += 1
+        if self._turns % INVARIANT_TURNS == 0:
+            self.raft._node.check_invariants()
+
+    def _tick(self) -> None:
+        super()._tick()
+        self.observer.leading.on_tick()
+
+    def _run_slow_tasks(self) -> None:
+        super()._run_slow_tasks()
+        self.observer.leases.check_deadlines()
 
     def _on_restored(self) -> None:
         super()._on_restored()
-        applier = self.state.applier
-        self._context.trace.add(self.member_id, "install", f"snapshot {applier.consistent_index}")
-        tree = read_v2_tree(self.state.v2store)
-        self._context.history.check_installed(self.member_id, applier.consistent_index, applier.term, tree)
+        self._context.trace.add(self.member_id, "install", f"snapshot {self.state.applier.consistent_index}")
+        self.observer.on_installed()
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None:
         super().on_leader_change(leader_id, is_self=is_self)
         self._context.trace.add(self.member_id, "leader", f"{leader_id} in term {self.raft.term}")
 
     def on_conf_change(self, entry: Entry) -> None:
+        self.observer.before_change()
         super().on_conf_change(entry)
-        self._context.history.note_applied(self.member_id, entry, 0, None)
+        self.observer.after_change(entry)
         state = self.raft.conf_state
         self._context.trace.add(self.member_id, "conf", f"{entry.index}: {state.voters} learn {state.learners}")
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from etcdkit.base.behavior import BEHAVIORS
+from etcdkit.sim.cues import Cue
 from etcdkit.storage.commit_rules import BATCH_INTERVAL_SECONDS_DEFAULT, URGENT_SECONDS
 
 # Share of runs with a single member.
@@ -36,6 +37,12 @@ TRANSFER: Final = "transfer"
 MEMBERS: Final = "members"
 STORM: Final = "storm"
 CAMPAIGN: Final = "campaign"
+STALLED_LINK: Final = "stalled link"
+SLOW_LINK: Final = "slow link"
+SLOW_APPLY: Final = "slow apply"
+STRAY_SNAPSHOT: Final = "stray snapshot"
+LULL: Final = "lull"
+VISITORS: Final = "visitors"
 TROUBLES: Final = (
     CRASH,
     TORN_WRITE,
@@ -48,7 +55,36 @@ TROUBLES: Final = (
     MEMBERS,
     STORM,
     CAMPAIGN,
+    STALLED_LINK,
+    SLOW_LINK,
+    SLOW_APPLY,
+    LULL,
 )
+SNAPSHOT_COUNTS: Final = (3, 8, 25, 10_000)
+CATCHUP_ENTRIES: Final = (1, 1, 5, 20)
+
+
+@dataclass(frozen=True, slots=True)
+class Ambush:
+    """See sim.ambushes."""
+
+    cue: Cue
+    troubles: tuple[str, ...]
+    rest_seconds: float  # on average
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MemberFlags:
+    """The `ServerSettings` that are drawn for each member."""
+
+    heartbeat_interval_ms: int
+    election_timeout_ms: int
+    pre_vote: bool
+    fast_failover: bool
+    snapshot_count: int
+    snapshot_catchup_entries: int
+    enable_lease_checkpoint: bool
+    compaction_batch_limit: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,7 +125,14 @@ class Settings:
     auth_share: float = 0.0
     has_quick_elections: bool = False  # if the leader is cut off, another member stands for election at once
     lease_checkpoints: bool = False
+    checkpoint_seconds: float = 0.0  # 0: the shipped interval
     corruption_checks: bool = False
+    flags: tuple[MemberFlags, ...] = ()  # the members take turns at them; they override the values above
+    ambushes: tuple[Ambush, ...] = ()
+    rare_troubles: tuple[str, ...] = ()  # for members that reach a rare state
+    held_partition_share: float = 0.0  # of partitions that last until both sides have acted
+    voters_min: int = 3  # the operator removes no voter below this number, as far as the leader knows
+    has_absent_members: bool = False  # some added voters never start
     replay_seconds: float = 0.0  # the longest time that a process takes to apply the log that it finds at its start
     avoiding_leadership: tuple[int, ...] = ()  # the members with --avoid-leadership
     slow_disk_handover_seconds: float = 0.0
@@ -103,6 +146,17 @@ class Settings:
     has_late_volumes: bool = False  # disks are absent for a while, instead of wiped
     second_cluster: str = ""  # FOUNDED_AGAIN or NEIGHBOUR; see second_cluster.py
 
+    def find_flags(self, number: int) -> MemberFlags | None:
+        return self.flags[number % len(self.flags)] if self.flags else None
+
+    @property
+    def election_seconds(self) -> list[float]:
+        return [each.election_timeout_ms / 1000 for each in self.flags] or [1.0]
+
+    @property
+    def have_all_pre_vote(self) -> bool:
+        return all(each.pre_vote for each in self.flags) if self.flags else self.pre_vote
+
 
 def choose_settings(rng: random.Random) -> Settings:
     """Draw the settings of one run."""
@@ -112,7 +166,7 @@ def choose_settings(rng: random.Random) -> Settings:
         members=rng.choice((3, 3, 5)),
         troubles=troubles,
         trouble_seconds=rng.choice((0.5, 1.0, 2.0)),
-        chaos_seconds=rng.choice((8.0, 12.0, 16.0)),
+        chaos_seconds=rng.choice((6.0, 9.0, 12.0)),
         clients=rng.randrange(3, 9),
         watchers=rng.randrange(1, 4),
         keys=rng.randrange(2, 7),
@@ -127,8 +181,8 @@ def choose_settings(rng: random.Random) -> Settings:
         commit_interval_seconds=rng.choice((URGENT_SECONDS, BATCH_INTERVAL_SECONDS_DEFAULT, 2.0)),
         commit_seconds=rng.choice((0.0, 0.05, 0.3)),
         congested_steps=rng.choice((20, 1_000_000)),
-        snapshot_count=rng.choice((8, 25, 10_000)),
-        catchup_entries=rng.choice((1, 5, 20)),
+        snapshot_count=rng.choice(SNAPSHOT_COUNTS),
+        catchup_entries=rng.choice(CATCHUP_ENTRIES),
         entries_per_message_bytes=rng.choice((1, 200, 1 << 20)),
         inflight_messages=rng.choice((2, 8, 512)),
         pre_vote=rng.random() < 0.6,
@@ -153,8 +207,8 @@ def choose_settings(rng: random.Random) -> Settings:
         lease_checkpoints=rng.random() < 0.5,
         corruption_checks=rng.random() < 0.5,
         has_lease_keepers=rng.random() < 0.5,
-        has_quick_elections=rng.random() < 0.3,
-        replay_seconds=rng.choice((0.0, 0.0, 3.0, 8.0)),
+        has_quick_elections=rng.random() < 0.5,
+        replay_seconds=rng.choice((0.0, 0.0, 0.0, 1.0, 3.0, 8.0)),
     )
 
 
@@ -170,7 +224,9 @@ def with_auto_join(settings: Settings, rng: random.Random) -> Settings:
         auto_join=True,
         members=members,
         troubles=tuple([trouble for trouble in settings.troubles if trouble != MEMBERS]),
-        trouble_seconds=2 * settings.trouble_seconds,
+        ambushes=tuple([each for each in settings.ambushes if MEMBERS not in each.troubles][:2]),
+        rare_troubles=(),
+        trouble_seconds=max(1.0, 2 * settings.trouble_seconds),
         chaos_seconds=2 * settings.chaos_seconds,
         think_seconds=max(0.2, settings.think_seconds),
         # Otherwise a short log is replayed for longer than a join may take.
@@ -215,6 +271,9 @@ def with_versions(settings: Settings, rng: random.Random) -> Settings:
         settings,
         founding_versions=tuple([rng.choice(names) for _ in range(settings.members)]),
         trouble_seconds=3 * settings.trouble_seconds,
+        # 3.6 stores all checkpoints. After a downgrade, 3.5 stores their resets only if they are persisted.
+        flags=tuple([replace(each, enable_lease_checkpoint=settings.lease_checkpoints) for each in settings.flags]),
+        ambushes=tuple([replace(each, rest_seconds=3 * each.rest_seconds) for each in settings.ambushes]),
         chaos_seconds=3 * settings.chaos_seconds,
         think_seconds=max(0.3, settings.think_seconds),
         replay_seconds=min(1.0, settings.replay_seconds),

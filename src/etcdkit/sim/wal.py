@@ -7,9 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.sim.clock import ProcessKilled
 from etcdkit.sim.disk import SEGMENT_BYTES, Disk
+from etcdkit.sim.durable_log import DurableLog
 from etcdkit.sim.faults import Faults
 from etcdkit.sim.segment_file import SegmentFile
 from etcdkit.storage.wal import WalBatch, WalSnapshot
@@ -35,9 +37,13 @@ class VirtualWal:
         self._sync_seconds = sync_seconds  # returns how long a sync takes now
         self.on_commit_noted = on_commit_noted
         self.on_synced: Callable[[], None] = lambda: None
+        self.on_entries: Callable[[int, list[Entry]], None] = lambda previous_term, entries: None
+        self.on_snapshot_saved: Callable[[Snapshot], None] = lambda snapshot: None
         self._encoder = continue_log(log, disk.segments[-1].name.sequence, segment_bytes=SEGMENT_BYTES)
         self._noted = log.contents.hard_state.commit
         self._terms = {entry.index: entry.term for entry in log.contents.entries} | {start.index: start.term}
+        self.durable = DurableLog(start.index, self._terms, log.contents.hard_state)
+        self._written_number = self._encoder.number
         self.tear: int | None = None  # steps until the process is killed; None: it is not
         self.spent_seconds = 0.0  # total time of syncs, for the raft loop's stopwatch
 
@@ -45,6 +51,9 @@ class VirtualWal:
 
     def encode(self, entries: list[Entry], hard_state: HardState | None) -> WalBatch:
         batch = self._encoder.encode(entries, hard_state)
+        self.durable.note_encoded(batch.number, entries, hard_state)
+        if entries:
+            self.on_entries(self._terms[entries[0].index - 1], entries)
         for entry in entries:
             self._terms[entry.index] = entry.term
         self._check_commit()
@@ -52,12 +61,16 @@ class VirtualWal:
 
     def encode_commit(self, applied_index: int, *, must_sync: bool = False) -> WalBatch | None:
         batch = self._encoder.encode_commit(applied_index, must_sync)
+        if batch is not None:
+            self.durable.note_encoded(batch.number, state=self._encoder.hard_state)
         self._check_commit()
         return batch
 
     def encode_snapshot(self, snapshot: WalSnapshot) -> WalBatch:
         self._terms[snapshot.index] = snapshot.term
-        return self._encoder.encode_snapshot(snapshot)
+        batch = self._encoder.encode_snapshot(snapshot)
+        self.durable.note_encoded(batch.number, snapshot=(snapshot.index, snapshot.term))
+        return batch
 
     def _check_commit(self) -> None:
         commit = self._encoder.hard_state.commit
@@ -73,6 +86,9 @@ class VirtualWal:
 
     def write(self, batch: WalBatch) -> None:
         self._survive()
+        if batch.number != self._written_number + 1:
+            raise InvariantError(f"wal: batch {batch.number} is written after {self._written_number}")
+        self._written_number = batch.number
         if batch.data:
             self._disk.segments[-1].write(batch.offset, batch.data)
 
@@ -95,11 +111,13 @@ class VirtualWal:
         self._survive()
         if not self._faults.skips_sync:
             self._disk.sync()
+            self.durable.note_synced(self._written_number)
 
     def close(self) -> None:
         """Sync what is written, as storage.wal.Wal.close does."""
         self._survive()
         self._disk.sync()
+        self.durable.note_synced(self._written_number)
 
     def purge(self, count: int) -> None:
         """Old segments are removed by `release_lock_to` already."""
@@ -108,6 +126,7 @@ class VirtualWal:
         """Write a `.snap` file, durably."""
         self._survive()
         self._disk.snapshots[snapshot.index] = snapshot
+        self.on_snapshot_saved(snapshot)
 
     def release_lock_to(self, index: int) -> None:
         """Remove the segments that hold nothing at or after `index`, as if etcd's purge ran at once."""

@@ -9,7 +9,7 @@ from etcdkit.sim.backend import Database, VirtualBackend
 from etcdkit.sim.clock import as_any
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.v2store import V2Store
+from tests.unit.sim.worlds import make_cluster
 
 
 class StepApplier:
@@ -27,7 +27,8 @@ def make_applier() -> tuple[ReportingApplier, SharedHistory, VirtualBackend]:
     history = SharedHistory()
     history.authors = {71: 42}
     backend = VirtualBackend(Database(), interval_seconds=1.0, commit_seconds=0.0)
-    return ReportingApplier(as_any(StepApplier()), history, 1, backend, V2Store()), history, backend
+    state = make_cluster().processes[1].server.state
+    return ReportingApplier(as_any(StepApplier()), history, 1, backend, state), history, backend
 
 
 def test_an_entry_is_reported_when_its_last_step_is_done() -> None:

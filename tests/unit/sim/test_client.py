@@ -75,7 +75,7 @@ def test_it_asks_for_all_kinds_and_every_value_is_new() -> None:
     kinds = {type(operation.request).__name__ for operation in operations}
     assert kinds == {
         *("Put", "Delete", "Range", "Txn", "Compact", "V2Call"),
-        *("LeaseGrant", "LeaseRevoke", "Renew", "AlarmCall", "AuthChange"),
+        *("LeaseGrant", "LeaseRevoke", "Renew", "LeaseQuery", "AlarmCall", "AuthChange"),
     }
     values = [operation.request.value for operation in operations if isinstance(operation.request, Put)]
     assert len(values) == len(set(values)) > 20

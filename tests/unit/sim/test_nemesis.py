@@ -23,6 +23,10 @@ SIGNS = {
     "members": "propose",
     "storm": "storm",
     "campaign": "campaign",
+    "stalled link": "stall",
+    "slow link": "lag",
+    "slow apply": "hold",
+    "lull": "lull",
 }
 
 

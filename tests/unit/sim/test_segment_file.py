@@ -6,6 +6,7 @@ import random
 
 from etcdkit.sim.segment_file import SegmentFile
 from etcdkit.storage.wal.names import SegmentName
+from etcdkit.storage.wal.record import ENTRY, encode_frame
 
 SECTOR = 512
 
@@ -47,3 +48,17 @@ def test_a_file_that_was_cut_grows_again_and_the_power_may_take_that() -> None:
         file.lose_power(random.Random(seed))
         found.add(bytes(file.data[SECTOR:]))
     assert found == {b"b" * 8, b"b" * 8 + b"\0" * 8, b"b" * 8 + b"d" * 8}
+
+
+def test_a_power_cut_can_end_a_write_at_any_record():
+    frames = [encode_frame(ENTRY, 0, bytes([1]) * size) for size in (3, 700, 20)]
+    kept = set()
+    for seed in range(30):
+        segment = SegmentFile(SegmentName(0, 0), 2048)
+        segment.write(0, frames[0])
+        segment.sync()
+        segment.write(len(frames[0]), b"".join(frames))
+        segment.cut_between_records(random.Random(seed))
+        kept.add(bytes(segment.data))
+
+    assert kept == {b"".join([frames[0], *frames[:count]]).ljust(2048, b"\0") for count in range(3)}

@@ -50,10 +50,9 @@ def test_a_transaction_takes_several_turns() -> None:
 
 def test_two_leaders_of_one_term_end_the_run() -> None:
     cluster = make_cluster()
-    leader = cluster.processes[wait_for_leader(cluster)]
-    cluster.history._leaders[leader.server.raft.term] = 99
+    cluster.history._leaders.update(dict.fromkeys(range(2, 10), 99))
     with pytest.raises((InvariantError, FailedMember), match="has two leaders"):
-        cluster.schedule.run_until(cluster.schedule.now + 2.0)
+        wait_for_leader(cluster)
 
 
 def test_a_member_that_fails_ends_the_run() -> None:

@@ -97,7 +97,7 @@ def test_a_removal_survives_a_power_failure_only_because_its_commit_is_written(m
 
     monkeypatch.setattr(Removals, "on_applied", lambda *_: None)
 
-    assert "no leader after the power failure" in ScriptedRun(power_fails_everywhere_after_a_removal, seed).find_fault()
+    assert "but a restart knows only" in ScriptedRun(power_fails_everywhere_after_a_removal, seed).find_fault()
 
 
 @script(members=2)

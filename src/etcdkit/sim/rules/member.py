@@ -1,0 +1,52 @@
+"""One process, as the rules see it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdkit.base.invariant import InvariantError
+from etcdkit.pb.raft_values import ENTRY_NORMAL
+from etcdkit.raft.raft import Raft
+from etcdkit.server.server import Server
+from etcdkit.sim.context import Context
+from etcdkit.sim.cues import Cue
+from etcdkit.sim.disk import Disk
+from etcdkit.sim.durable_log import DurableLog
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ObservedMember:
+    context: Context
+    server: Server
+    raft: Raft
+    disk: Disk
+    durable: DurableLog
+    clock_rate: float
+
+    def fail(self, text: str) -> None:
+        """End the run. An exception would not do: the server turns those of a request into a response."""
+        self.context.schedule.fail(InvariantError(f"{self.raft.id} in term {self.raft.term} {text}"))
+
+    def give(self, cue: Cue) -> None:
+        self.context.cues.give(self.raft.id, cue)
+
+    @property
+    def voters(self) -> frozenset[int]:
+        return frozenset(self.raft.tracker.membership.incoming)
+
+    @property
+    def is_replaced(self) -> bool:
+        """Whether a later term than its own has had a leader."""
+        return self.context.history.newest_leader_term > self.raft.term
+
+    def list_changes(self, after: int) -> list[int]:
+        """Return the indexes of the membership changes in its log after an index."""
+        log = self.raft.log
+        entries = log.slice(max(after + 1, log.first_index()), log.last_index + 1)
+        return [entry.index for entry in entries if entry.type != ENTRY_NORMAL]
+
+    def check_one_change(self) -> None:
+        """Check what keeps its voters within one change of those of its log, once it has applied what is committed."""
+        committed = self.raft.log.committed
+        if len(changes := self.list_changes(committed)) > 1:
+            self.fail(f"has membership changes at {changes}, and has committed only {committed}")

@@ -1,0 +1,192 @@
+"""Observes one process: passes what it receives, writes, applies and sends to the rules, and gives the cues."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+from etcdkit.pb import raft_pb2
+from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
+from etcdkit.raft.constants import LEADER, MSG_PROP, MSG_READ_INDEX_RESP, MSG_SNAP, MSG_VOTE, MSG_VOTE_RESP
+from etcdkit.sim.applier import read_v2_tree
+from etcdkit.sim.cues import MemberAction, Rare
+from etcdkit.sim.requests import ClientOperation, LeaseGrant, Range, read_answer
+from etcdkit.sim.rules.arrivals import find_rare_states
+from etcdkit.sim.rules.durability import DurabilityRules
+from etcdkit.sim.rules.leading import LeaderRules
+from etcdkit.sim.rules.leases import LeaseRules
+from etcdkit.sim.rules.member import ObservedMember
+from etcdkit.sim.rules.reads import ReadRules
+from etcdkit.sim.rules.states import summarize
+from etcdkit.sim.rules.steps import check_step, read_fields
+from etcdkit.state.apply.applier import Result
+from etcdkit.state.mvcc.answer import Answer
+from etcdkit.state.request.proposal import Proposal
+
+
+class MemberObserver:
+    """See the top of the file."""
+
+    def __init__(self, member: ObservedMember) -> None:
+        self._member = member
+        self._raft = member.raft
+        self._history = member.context.history
+        self.leading = LeaderRules(member, self._on_appended)
+        self._durability = DurabilityRules(member)
+        self.reads = ReadRules(member, self.leading)
+        self.leases = LeaseRules(member, self.reads)
+        self._requests: dict[int, tuple[ClientOperation, int]] = {}  # by number, with the commit index at its arrival
+
+    def look(self) -> None:
+        self.leading.look()
+        self._history.note_commits(self._raft)
+
+    # -- start
+
+    def on_start(self) -> None:
+        member, server = self._member, self._member.server
+        earlier, member.disk.durable = member.disk.durable, member.durable
+        member.check_one_change()
+        if earlier is None:
+            return
+        self._durability.check_start(earlier)
+        self._check_restored(server.recovered.snapshot.index, server.recovered.snapshot.term)
+        member.give(MemberAction.START)
+        if member.list_changes(server.backend.consistent_index):
+            member.give(Rare.RESTART_WITH_CHANGE)
+
+    def _check_restored(self, index: int, term: int) -> None:
+        server, own_id = self._member.server, self._raft.id
+        self._history.check_installed(own_id, index, term, read_v2_tree(server.state.v2store))
+        if server.raft.pending_snapshot_index <= index:  # otherwise raft has the voters of the next snapshot
+            self._history.configurations.check(own_id, index, server.raft.conf_state)
+        self._history.states.read_keys(own_id, server.state)
+        self._history.states.check(own_id, server.backend.consistent_index, summarize(server.state))
+
+    # -- messages
+
+    @contextmanager
+    def stepping(self, message: Message) -> Iterator[None]:
+        """Surrounds the handling of a message."""
+        member, raft = self._member, self._raft
+        before, waiting = read_fields(raft), len(raft.messages_after_append)
+        for state in find_rare_states(member, message, before):
+            member.give(state)
+        self.leading.note_received(message)
+        self.reads.note_received(message)
+        yield
+        self.look()
+        if message.type != MSG_PROP:  # it may be held, with its term
+            check_step(member, message, before, raft.messages_after_append[waiting:])
+        if message.type == MSG_READ_INDEX_RESP and len(raft.read_states) > before.confirmed_reads:
+            self.reads.note_accepted(message)
+        if message.snapshot is not None:
+            member.give(MemberAction.SNAPSHOT_RECEIVE)
+
+    def on_send(self, messages: Sequence[Message]) -> None:
+        self.look()
+        for message in messages:
+            self._history.note_message(message)
+            self._durability.check_sent(message)
+            self.leading.check_sent(message)
+            self.reads.check_sent(message)
+            if message.type == MSG_PROP:
+                self._member.give(MemberAction.FORWARD)
+                for entry in message.entries:
+                    self._on_proposed(entry, message.term, is_forwarded=True)
+            elif message.type == MSG_SNAP:
+                self._member.give(MemberAction.SNAPSHOT_SEND)
+            elif message.type == MSG_VOTE:
+                self._member.give(MemberAction.CAMPAIGN)
+            elif message.type == MSG_VOTE_RESP and not message.reject:
+                self._member.give(MemberAction.VOTE)
+
+    # -- the log
+
+    def _on_appended(self, entry: Entry) -> None:
+        self._on_proposed(entry, entry.term, is_forwarded=False)
+        self._history.attempts.check_appended(self._raft.id, entry)
+
+    def _on_proposed(self, entry: Entry, term: int, *, is_forwarded: bool) -> None:
+        proposal, history = entry.request, self._history
+        if not isinstance(proposal, Proposal):  # only the entries of this member have it
+            return
+        if history.attempts.note(self._raft.id, entry, term, history.committed_term):
+            self._member.give(Rare.RETRY)
+        if proposal.request_id not in history.authors:
+            self.leases.check_proposed(entry, proposal, is_forwarded=is_forwarded)
+
+    def on_write(self, previous_term: int, entries: Sequence[Entry]) -> None:
+        """These entries are about to be written to the WAL."""
+        self.look()
+        self._history.logs.check_entries(self._raft.id, previous_term, entries)
+        member = self._member
+        changes = [entry.index for entry in entries if entry.type != ENTRY_NORMAL and entry.term > 1]
+        member.give(MemberAction.CHANGE_APPEND if changes else MemberAction.APPEND)
+        if changes and self._history.configurations.has_change(member.durable.commit, changes[-1] - 1):
+            member.give(Rare.SECOND_CHANGE_WRITE)
+
+    def before_change(self) -> None:
+        self.look()
+        self.reads.former_voters = self._member.voters
+
+    def after_change(self, entry: Entry) -> None:
+        member, server = self._member, self._member.server
+        self._history.note_applied(self._raft.id, entry, 0, None)
+        self._history.configurations.note_change(self._raft.id, entry, server.raft.conf_state)
+        self.look()
+        self.leading.led.period_began = self.leading.led.ticks
+        subject = raft_pb2.ConfChange.FromString(entry.data).node_id
+        if subject in self.reads.former_voters - member.voters:
+            self._durability.note_removal(subject, entry.index)
+            if subject == self._raft.id and self._raft.role == LEADER:
+                member.give(Rare.REMOVED_LEADER)
+        if entry.term > 1 and not server.replay.is_running:
+            member.give(MemberAction.CHANGE_APPLY)
+
+    def on_turn_end(self) -> None:
+        member, raft = self._member, self._raft
+        self.leading.check_progress()
+        self._durability.check_turn()
+        self.leases.check_turn()
+        applied, stored = member.server.raft.applied_index, member.server.backend.consistent_index
+        if stored < applied:
+            member.fail(f"has applied {applied}, and its store counts only {stored}")
+        if raft.role != LEADER and self._has_unapplied_change():
+            member.give(Rare.UNAPPLIED_CHANGE)
+            if raft.election_elapsed + 1 >= raft.config.election_tick:
+                self.on_election_due()
+
+    def on_election_due(self) -> None:
+        if self._has_unapplied_change():
+            self._member.give(Rare.ELECTION_BEFORE_CHANGE)
+
+    def _has_unapplied_change(self) -> bool:
+        return self._history.configurations.has_change(self._member.server.raft.applied_index, self._raft.log.committed)
+
+    # -- snapshots
+
+    def on_snapshot_saved(self, snapshot: Snapshot) -> None:
+        self._history.check_committed(self._raft.id, snapshot.index, snapshot.term)
+        self._history.configurations.check(self._raft.id, snapshot.index, snapshot.conf_state)
+        self._member.give(MemberAction.SNAPSHOT_SAVE)
+
+    def on_installed(self) -> None:
+        applier = self._member.server.state.applier
+        self._check_restored(applier.consistent_index, applier.term)
+        self._durability.check_files()
+
+    # -- clients
+
+    def on_request(self, operation: ClientOperation) -> None:
+        self._requests[operation.number] = (operation, self._history.committed_index)
+
+    def on_result(self, number: int, result: Result) -> None:
+        operation, committed = self._requests.pop(number)
+        request, applied = operation.request, self._member.server.raft.applied_index
+        if not isinstance(result, Answer):
+            return
+        if isinstance(request, LeaseGrant):
+            self.leases.note_granted(operation, request.lease, read_answer(request, result)[1])
+        elif isinstance(request, Range) and not request.is_serializable and applied < committed:
+            self._member.fail(f"reads at {applied}, but {committed} was committed before: {operation}")

@@ -1,0 +1,70 @@
+"""The state in memory at each index: the same on all members, after entries, a restart or a snapshot.
+
+All keys are read where a client would be lucky to come: after a restart or a snapshot, and in the middle of an entry.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from etcdkit.base.invariant import InvariantError
+from etcdkit.sim.model import Model, read_items
+from etcdkit.sim.requests import ALL_KEYS, Range, Response, read_answer, to_proposal
+from etcdkit.state.alarm import NOSPACE
+from etcdkit.state.apply.state_machine import StateMachine
+
+
+class StateSummary(NamedTuple):
+    revision: int
+    compact_revision: int
+    leases: dict[int, tuple[int, int, list[bytes]]]  # TTL, stored checkpoint and keys, by id
+    is_full: bool
+    is_auth_enabled: bool
+    auth_revision: int
+    is_guarded: bool
+
+
+def summarize(state: StateMachine) -> StateSummary:
+    lessor, auth = state.lessor, state.applier.auth
+    return StateSummary(
+        state.store.current_revision,
+        max(0, state.store.compact_revision),
+        {
+            lease.lease_id: (
+                lease.ttl,
+                lease.remaining_ttl if lessor.are_checkpoints_persisted else 0,
+                sorted(lease.keys),
+            )
+            for lease in lessor
+        },
+        state.alarms.is_raised(NOSPACE),
+        auth.is_enabled,
+        auth.revision,
+        state.applier.guarded,
+    )
+
+
+class StateSummaries:
+    """Those of one cluster."""
+
+    def __init__(self) -> None:
+        self._by_index: dict[int, StateSummary] = {}
+        self._reads: list[tuple[int, int, Response]] = []  # member, revision, all keys
+
+    def read_keys(self, member: int, state: StateMachine) -> None:
+        request = Range(ALL_KEYS, ALL_KEYS)
+        answer = state.store.range(to_proposal(request)[1])
+        self._reads.append((member, answer.revision, read_answer(request, answer)))
+
+    def check_keys(self, model: Model) -> list[str]:
+        """Return the faults of those reads, after the run."""
+        return [
+            f"{member} had {found} at revision {revision}"
+            for member, revision, found in self._reads
+            if revision > model.revision or found != ("found", read_items(model.history[revision], ALL_KEYS, ALL_KEYS))
+        ]
+
+    def check(self, member: int, index: int, summary: StateSummary) -> None:
+        known = self._by_index.setdefault(index, summary)
+        if known != summary:
+            raise InvariantError(f"{member} has {summary} at index {index}, others {known}")

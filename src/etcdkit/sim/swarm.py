@@ -1,0 +1,186 @@
+"""Varies the settings of a seed further: a focus, flags for each member, and ambushes.
+
+With all settings drawn independently, few runs would have all that a rare state needs. So most seeds focus on one part
+of the server: they get the requests, the limits and the faults that it needs, on top of their other settings.
+"""
+
+from __future__ import annotations
+
+import random
+from dataclasses import replace
+from typing import Final
+
+from etcdkit.sim.cues import Cue, MemberAction, Rare
+from etcdkit.sim.settings import (
+    CAMPAIGN,
+    CATCHUP_ENTRIES,
+    CRASH,
+    HANGING_DISK,
+    LULL,
+    MEMBERS,
+    PARTITION,
+    PAUSE,
+    SLOW_APPLY,
+    SLOW_LINK,
+    SNAPSHOT_COUNTS,
+    STALLED_LINK,
+    STRAY_SNAPSHOT,
+    TORN_WRITE,
+    TRANSFER,
+    VISITORS,
+    Ambush,
+    MemberFlags,
+    Settings,
+)
+
+# Those that are named twice are twice as likely.
+AIMED_TROUBLES: Final = (
+    *(CRASH, TORN_WRITE, PARTITION, STALLED_LINK) * 2,
+    *(PAUSE, HANGING_DISK, SLOW_APPLY, TRANSFER, CAMPAIGN, VISITORS, LULL, STRAY_SNAPSHOT),
+)
+# The cues that every run gives.
+COMMON_ACTIONS: Final = (
+    *(MemberAction.START, MemberAction.CAMPAIGN, MemberAction.VOTE, MemberAction.ELECTION),
+    *(MemberAction.APPEND, MemberAction.COMMIT, MemberAction.READ, MemberAction.FORWARD),
+)
+# --heartbeat-interval and --election-timeout. All give the same shortest TTL, which the model relies on.
+TIMINGS_MS: Final = ((100, 1000), (200, 1000), (140, 700), (250, 1250))
+
+
+def vary(settings: Settings, rng: random.Random) -> Settings:
+    ambushes = [_choose_ambush(rng, action) for action in rng.sample(COMMON_ACTIONS, rng.choice((0, 1, 2, 3)))]
+    settings = replace(
+        settings,
+        ambushes=tuple(ambushes),
+        rare_troubles=tuple(rng.sample(AIMED_TROUBLES, rng.choice((0, 2)))),
+        checkpoint_seconds=rng.choice((0.3, 1.0)),
+        held_partition_share=rng.choice((0.3, 0.9)),
+        voters_min=rng.choice((1, 2, 3, 3)),
+        has_absent_members=rng.random() < 0.4,
+        avoiding_leadership=rng.choice(((), (), (), (), (1,), (1, 2))),
+        slow_disk_handover_seconds=rng.choice((0.0, 0.0, 0.0, 0.02)),
+    )
+    focus = rng.choice((None, _focus_on_elections, _focus_on_snapshots, _focus_on_members, _focus_on_leases))
+    if focus is not None:
+        # Faults mask each other, and long replays leave little time for the rest.
+        fewer = tuple([trouble for trouble in settings.troubles if rng.random() < 0.5])
+        settings = focus(replace(settings, troubles=fewer, replay_seconds=min(1.0, settings.replay_seconds)), rng)
+    return replace(settings, flags=_choose_flags(settings, rng))
+
+
+def _choose_ambush(rng: random.Random, cue: Cue, likely: tuple[str, ...] = ()) -> Ambush:
+    """With `likely`, it strikes more often, and mostly with one of these."""
+    troubles = (rng.choice(AIMED_TROUBLES), *rng.choices(likely or AIMED_TROUBLES, k=2))
+    return Ambush(cue, troubles, rng.choice((0.3, 1.0) if likely else (1.0, 2.0, 4.0)))
+
+
+def _add_faults(
+    settings: Settings, rng: random.Random, troubles: tuple[str, ...], likely: dict[Cue, tuple[str, ...]]
+) -> Settings:
+    ambushes = [_choose_ambush(rng, cue, each) for cue, each in likely.items() if rng.random() < 0.7]
+    return replace(settings, troubles=settings.troubles + troubles, ambushes=(*ambushes, *settings.ambushes[:1]))
+
+
+def _focus_on_elections(settings: Settings, rng: random.Random) -> Settings:
+    """Leaders come and go before much is replicated."""
+    likely: dict[Cue, tuple[str, ...]] = {
+        MemberAction.VOTE: (CRASH, CAMPAIGN),
+        MemberAction.ELECTION: (PARTITION, STALLED_LINK, HANGING_DISK),
+    }
+    return replace(
+        _add_faults(settings, rng, (PARTITION, CAMPAIGN), likely),
+        trouble_seconds=rng.choice((0.3, 0.6)),
+        chaos_seconds=min(9.0, settings.chaos_seconds),
+        has_quick_elections=True,
+        held_partition_share=0.9,
+    )
+
+
+def _focus_on_snapshots(settings: Settings, rng: random.Random) -> Settings:
+    """Followers fall behind a short log."""
+    likely: dict[Cue, tuple[str, ...]] = {
+        MemberAction.APPEND: (STRAY_SNAPSHOT,),
+        MemberAction.COMMIT: (PARTITION, STALLED_LINK, SLOW_APPLY),
+        MemberAction.SNAPSHOT_SAVE: (TORN_WRITE, PARTITION),
+        MemberAction.SNAPSHOT_SEND: (STALLED_LINK, TRANSFER, CAMPAIGN),
+        MemberAction.SNAPSHOT_RECEIVE: (TORN_WRITE, HANGING_DISK, CAMPAIGN),
+    }
+    return replace(
+        _add_faults(settings, rng, (PARTITION, CRASH), likely),
+        members=max(3, settings.members),
+        snapshot_count=rng.choice((3, 8)),
+        catchup_entries=1,
+        commit_seconds=min(0.05, settings.commit_seconds),
+        read_share=0.2,
+        think_seconds=min(0.1, settings.think_seconds),
+        has_quick_elections=True,
+        held_partition_share=0.9,
+    )
+
+
+def _focus_on_members(settings: Settings, rng: random.Random) -> Settings:
+    """One change follows the other."""
+    likely: dict[Cue, tuple[str, ...]] = {
+        MemberAction.CHANGE_APPEND: (TORN_WRITE, TORN_WRITE, SLOW_APPLY, PARTITION, MEMBERS),
+        MemberAction.CHANGE_APPLY: (MEMBERS, MEMBERS, CRASH, CAMPAIGN),
+        MemberAction.ELECTION: (MEMBERS,),
+        Rare.UNAPPLIED_CHANGE: (CAMPAIGN,),
+        Rare.SECOND_CHANGE_WRITE: (TORN_WRITE,),
+    }
+    return replace(
+        _add_faults(settings, rng, (MEMBERS, MEMBERS, MEMBERS), likely),
+        trouble_seconds=0.5,
+        think_seconds=rng.choice((0.2, 1.0)),  # each write records the commit index, which ends many rare states
+    )
+
+
+def _focus_on_leases(settings: Settings, rng: random.Random) -> Settings:
+    """Clients keep leases alive while leaders are slow or replaced."""
+    trouble = rng.choice((PARTITION, PARTITION, SLOW_LINK))
+    if trouble == SLOW_LINK:  # a slow leader must stay for several round trips, and clients must wait for them
+        settings = replace(settings, troubles=(), ambushes=(), rare_troubles=(), chaos_seconds=12.0, clients=8)
+    likely: dict[Cue, tuple[str, ...]] = {
+        MemberAction.KEEP_ALIVE: (trouble, trouble, trouble, SLOW_APPLY),
+        MemberAction.LEASE_DECISION: (VISITORS, trouble, HANGING_DISK),
+    }
+    return replace(
+        _add_faults(settings, rng, (trouble, trouble), likely),
+        trouble_seconds=2.0,
+        lease_share=0.8,
+        has_lease_keepers=True,
+        alarm_share=0.0,
+        has_quick_elections=True,
+        held_partition_share=0.9,
+    )
+
+
+def _choose_flags(settings: Settings, rng: random.Random) -> tuple[MemberFlags, ...]:
+    """Half of the runs have the same flags on all members. Lease checkpoints are always on for all, or for none."""
+    heartbeat_ms, election_ms = rng.choice(TIMINGS_MS)
+    common = MemberFlags(
+        heartbeat_interval_ms=heartbeat_ms,
+        election_timeout_ms=election_ms,
+        pre_vote=settings.pre_vote,
+        fast_failover=rng.random() < 0.9,
+        snapshot_count=settings.snapshot_count,
+        snapshot_catchup_entries=settings.catchup_entries,
+        enable_lease_checkpoint=settings.lease_checkpoints or rng.random() < 0.5,  # then they are not persisted
+        compaction_batch_limit=3,
+    )
+    if rng.random() < 0.5:
+        return (common,)
+    return tuple([_vary_flags(common, rng) for _ in range(max(3, settings.members))])
+
+
+def _vary_flags(common: MemberFlags, rng: random.Random) -> MemberFlags:
+    if common.pre_vote:  # without it, a shorter timeout does what a faster clock does: see `choose_settings`
+        heartbeat_ms, election_ms = rng.choice(TIMINGS_MS)
+        common = replace(common, heartbeat_interval_ms=heartbeat_ms, election_timeout_ms=election_ms)
+    return replace(
+        common,
+        pre_vote=common.pre_vote or rng.random() < 0.5,
+        fast_failover=rng.random() < 0.7,
+        snapshot_count=rng.choice((common.snapshot_count, rng.choice(SNAPSHOT_COUNTS))),
+        snapshot_catchup_entries=rng.choice((common.snapshot_catchup_entries, rng.choice(CATCHUP_ENTRIES))),
+        compaction_batch_limit=rng.choice((1, 3, 1000)),
+    )
