@@ -9,11 +9,10 @@ small values justify long pages only in their own folder: the next folder may ha
 
 from __future__ import annotations
 
-from os.path import commonprefix
 from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, Compacted, EtcdError
-from etcdkit.client.keys.ranges import RangeEnds, is_before
+from etcdkit.client.keys.ranges import RangeEnds, is_before, shared_prefix
 from etcdkit.client.keys.reader import Item, KeyReader, is_too_large
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
 from etcdkit.pb import kv_pb2
@@ -109,7 +108,7 @@ class ValueReader(PrefixReader[kv_pb2.KeyValue]):
         return pairs
 
     def _note_folder(self, keys: list[bytes]) -> None:
-        shared = commonprefix(keys) or b""
+        shared = shared_prefix(keys)
         folder = shared[: shared.rfind(b"/") + 1]
         if folder != self._folder:
             is_flat = not any(b"/" in key[len(folder) :] for key in keys)

@@ -12,9 +12,16 @@ The ends decide only what a read costs: every choice gives the same keys.
 
 from __future__ import annotations
 
-from os.path import commonprefix
-
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end
+
+
+def shared_prefix(keys: list[bytes]) -> bytes:
+    """Return the longest prefix of all keys. `os.path.commonprefix` is deprecated."""
+    first, last = min(keys, default=b""), max(keys, default=b"")
+    for length, (own, other) in enumerate(zip(first, last, strict=False)):
+        if own != other:
+            return first[:length]
+    return first
 
 
 def is_before(key: bytes, end: bytes) -> bool:
@@ -58,7 +65,7 @@ class RangeEnds:
             for letter in letters[:: len(letters) // parts_max + 1]:
                 self.cut(last[:depth] + bytes([letter]))
         # If all keys begin alike, one byte for each page would count them once for each of those bytes.
-        deepest = min(depth + self._depth_step, len(commonprefix(page)))
+        deepest = min(depth + self._depth_step, len(shared_prefix(page)))
         for length in range(depth + 1, max(deepest, depth + 1) + 1):
             self.cut(prefix_end(last[:length]))
         self._is_rest = False
