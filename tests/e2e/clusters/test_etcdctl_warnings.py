@@ -1,6 +1,7 @@
 """etcdctl says what a change of members costs, and what a timeout leaves behind."""
 
 import socket
+import subprocess
 
 import pytest
 
@@ -24,11 +25,12 @@ def start(tmp_path):
 
 
 @pytest.mark.parametrize(("size", "flags", "warns"), [(1, [], True), (1, ["--learner"], False), (2, [], False)])
-def test_member_add_warns_if_the_quorum_needs_the_new_member(start, capsys, size, flags, warns):
+def test_member_add_warns_if_the_quorum_needs_the_new_member(start, size, flags, warns):
     with start(size, "--strict-reconfig-check=false") as cluster:
         words = ["member", "add", "new", f"--peer-urls=http://127.0.0.1:{free_port()}", *flags]
-        assert run([f"--endpoints={cluster.endpoints}", f"--command-timeout={PATIENCE_SECONDS}s", *words]) == 0
-    output, errors = capsys.readouterr()
+        command = [ours_binary("etcdctl"), f"--endpoints={cluster.endpoints}", f"--command-timeout={PATIENCE_SECONDS}s"]
+        done = subprocess.run([*command, *words], capture_output=True, text=True, check=True)
+    output, errors = done.stdout, done.stderr
     assert "ETCD_NAME" in output and "quorum" not in output
     assert ("no quorum" in errors and "--learner" in errors) if warns else not errors
 

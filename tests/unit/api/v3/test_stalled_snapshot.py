@@ -70,12 +70,19 @@ def disk(tmp_path):
         yield disk
 
 
+def has_freed_old_store(backend):
+    """A thread removes the replaced store. If that came later, it would add to the free space."""
+    backend._cleanup.sweep()
+    return not backend._cleanup.holds_space
+
+
 @asynccontextmanager
 async def filled_api(disk, free_mib):
     async with open_api(disk.path / "data") as api:
         for number in range(STORE_MIB):
             await put(api, b"%d" % number, bytes(MIB))
         await api.server.upkeep.maintenance.defragment()
+        await until(lambda: has_freed_old_store(api.server.backend))
         disk.leave_free(free_mib * MIB)
         yield api
 
