@@ -1,4 +1,4 @@
-"""The settings of a client: what its caller gave, or the variables that etcdctl reads."""
+"""The settings of a client: what its caller gave, and the context or the variables that etcdctl reads."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING, Final, TypeVar
 
+from etcdkit.base.duration import parse_nanoseconds
 from etcdkit.base.go_text import TRUE_TEXTS
 from etcdkit.client.errors import NotSent
 from etcdkit.client.log import logger
@@ -86,51 +87,65 @@ def make_options(
     cert: str,
     key: str,
     namespace: Text,
-    timeout: float | None,
+    timeout: float | None | Default,
     key_password: Text | None = None,
     ssl_context: ssl.SSLContext | None = None,
     discovery_srv: str = "",
     discovery_srv_name: str = "",
     insecure_discovery: bool | Default = Default.AUTO,
+    context: str | None = None,
     environment: Mapping[str, str] = os.environ,
 ) -> Options:
-    """Return the settings. Without endpoints, etcdctl's variables fill what was not given."""
-    _check_context(ssl_context, has_files=bool(ca or cert or key or key_password))
-    if discovery_srv:
-        expects_tls = insecure_discovery is Default.AUTO and bool(ca or cert or ssl_context)
+    """Return the settings. The context fills what was not given; without one and without endpoints, the variables."""
+    _check_ssl_context(ssl_context, has_files=bool(ca or cert or key or key_password))
+    asks_dns = bool(discovery_srv) or endpoints is None
+    settings: Mapping[str, str] = {}
+    if context is not None:
+        given = {"endpoints": endpoints is not None, "discovery-srv": discovery_srv, "user": user, "password": password}
+        settings = _read_context(context, {**given, "cacert": ca, "cert": cert}, environment)
+    elif endpoints is None and not discovery_srv:
+        settings = _read_variables(environment)
+    endpoints = settings.get("endpoints", endpoints)
+    user, password = user or settings.get("user", ""), password or settings.get("password", "")
+    is_insecure = needs_tls = False
+    if ssl_context is None:
+        ca, cert, key = (
+            ca or settings.get("cacert", ""),
+            cert or settings.get("cert", ""),
+            key or settings.get("key", ""),
+        )
+        is_insecure = settings.get("insecure-skip-tls-verify") in TRUE_TEXTS
+        needs_tls = bool(ca or cert) or is_insecure or settings.get("insecure-transport") == "false"
+    if timeout is Default.AUTO:
+        timeout = parse_nanoseconds(settings.get("command-timeout", f"{TIMEOUT_SECONDS_DEFAULT}s")) / 1e9
+    discovery_srv = discovery_srv or settings.get("discovery-srv", "")
+    discovery_srv_name = discovery_srv_name or settings.get("discovery-srv-name", "")
+    if insecure_discovery is Default.AUTO and "insecure-discovery" in settings:
+        insecure_discovery = settings["insecure-discovery"] == "true"
+    name, secret = _credentials(user, password)
+    if discovery_srv and asks_dns:
+        expects_tls = insecure_discovery is Default.AUTO and bool(needs_tls or ssl_context)
         refusal = "" if insecure_discovery else "insecure_discovery is False"
-        if expects_tls and _credentials(user, password)[1]:
+        if expects_tls and secret:
             refusal = "the password would be sent unencrypted; insecure_discovery=True allows that"
         endpoints = _discover(discovery_srv, discovery_srv_name, endpoints, timeout, refusal, warns=expects_tls)
-    elif discovery_srv_name:
+    elif discovery_srv_name and not discovery_srv:
         raise ValueError("discovery_srv_name needs discovery_srv")
     server_name = "" if insecure_discovery else discovery_srv
-    is_insecure = False
     if endpoints is None:
-
-        def variable(name: str) -> str:
-            return environment.get(f"ETCDCTL_{name}", "")
-
-        endpoints = variable("ENDPOINTS") or ENDPOINT_DEFAULT
-        user = user or variable("USER")
-        password = password or variable("PASSWORD")
-        if ssl_context is None:
-            ca, cert, key = ca or variable("CACERT"), cert or variable("CERT"), key or variable("KEY")
-            is_insecure = variable("INSECURE_SKIP_TLS_VERIFY") in TRUE_TEXTS
+        endpoints = ENDPOINT_DEFAULT
     if isinstance(endpoints, str):
         endpoints = [endpoint.strip() for endpoint in endpoints.split(",")]
-    name, secret = _credentials(user, password)
-    context = ssl_context
-    if context is None and (ca or cert or is_insecure or server_name):
-        context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
-    if key and not cert and not all(Endpoint(each).uses_tls(context is not None) for each in endpoints if each):
+    if ssl_context is None and (needs_tls or server_name):
+        ssl_context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
+    if key and not cert and not all(Endpoint(each).uses_tls(ssl_context is not None) for each in endpoints if each):
         risk = ", so the password is sent unencrypted" if name and secret else ""
         warnings.warn(f"key is given without cert: it is ignored, and the connection has no TLS{risk}", stacklevel=3)
     return Options(
         endpoints=tuple(endpoint for endpoint in endpoints if endpoint),
         user=name,
         password=secret,
-        ssl_context=context,
+        ssl_context=ssl_context,
         ca=ca,
         cert=cert,
         key=key,
@@ -142,7 +157,31 @@ def make_options(
     )
 
 
-def _check_context(ssl_context: object, *, has_files: bool) -> None:
+def _read_variables(environment: Mapping[str, str]) -> dict[str, str]:
+    """Return etcdctl's variables by the names of their flags."""
+    if environment.get("ETCDCTL_CONTEXT"):
+        # Programs that set ETCDCTL_ENDPOINTS for themselves must not follow their user's shell to another cluster.
+        warnings.warn("ETCDCTL_CONTEXT is ignored: pass context= to use a context", stacklevel=4)
+    flags = ("endpoints", "user", "password", "cacert", "cert", "key", "insecure-skip-tls-verify")
+    return {flag: text for flag in flags if (text := environment.get("ETCDCTL_" + flag.upper().replace("-", "_")))}
+
+
+def _read_context(name: str, arguments: Mapping[str, object], environment: Mapping[str, str]) -> dict[str, str]:
+    """`arguments` are the caller's, by the names of etcdctl's flags."""
+    from etcdkit.client.contexts import read_context
+
+    if not isinstance(name, str):
+        raise TypeError(f"context must be a name, not {type(name).__name__}; an ssl.SSLContext goes into ssl_context")
+    notes: list[str] = []
+    settings = read_context(name, [flag for flag, value in arguments.items() if value], environment, notes.append)
+    if "auth-jwt-token" in settings:
+        raise ValueError(f"context {name!r} has auth-jwt-token, which only etcdctl supports: pass user and password")
+    for note in notes:
+        warnings.warn(note, stacklevel=4)
+    return settings
+
+
+def _check_ssl_context(ssl_context: object, *, has_files: bool) -> None:
     if ssl_context is not None and not hasattr(ssl_context, "wrap_socket"):
         raise TypeError(f"ssl_context must be an ssl.SSLContext, not {type(ssl_context).__name__}")
     if ssl_context is not None and has_files:

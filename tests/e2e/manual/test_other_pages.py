@@ -64,6 +64,8 @@ tail -f /dev/null | python -m tests.name_server '{
   "infra1.example.org A": ["10.0.0.1"]}' >names & disown
 until grep ready names; do sleep 0.1; done
 other_member; etcdctl put /config/name value
+export XDG_CONFIG_HOME=$PWD; mkdir etcdkit
+sed -n '/^```ini/,/^```$/{/```/!p}' $PYTHONPATH/docs/reference/cli.md >etcdkit/contexts.toml
 """,
     "docs/develop/v2-api.md": "other_member; stop\n",
     # The member to be removed must not lead: a proposal during an election may be lost.

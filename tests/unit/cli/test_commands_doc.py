@@ -26,6 +26,7 @@ ELSEWHERE = {
     "etcdctl downgrade validate": "new in etcd 3.6, compared by `make newer`",
     "etcdctl downgrade enable": "new in etcd 3.6, compared by `make newer`",
     "etcdctl downgrade cancel": "new in etcd 3.6, compared by `make newer`",
+    "etcdctl context list": "etcd has none",
     "etcdctl dashboard": "etcd has none",
     "etcdctl doctor": "etcd has none",
     "etcdctl export": "etcd has none",

@@ -125,10 +125,13 @@ class ClusterFacts:
         values = {"endpoints": ",".join(chosen), **self.flags, "command-timeout": timeout}
         values |= {"user": user} if user else {}
         words = ["etcdctl"]
+        variables = () if values.get("context") else self.variables  # A context ignores them.
+        if "ETCDCTL_CONTEXT" in variables:  # It may name another cluster.
+            words.insert(0, "ETCDCTL_CONTEXT=")
         for name, value in values.items():
             if value:
                 text = shlex.quote(os.path.abspath(value) if name in ("cacert", "cert", "key") else value)
-                if (variable := f"ETCDCTL_{name.upper().replace('-', '_')}") in self.variables:
+                if (variable := f"ETCDCTL_{name.upper().replace('-', '_')}") in variables:
                     words.insert(0, f"{variable}={text}")
                 else:
                     words.append(f"--{name}={text}")

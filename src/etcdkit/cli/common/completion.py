@@ -10,12 +10,14 @@ names, too. All of it is as in Go's cobra, so scripts that cobra made for etcdct
 
 Rules
   * After `-`, flags are offered that are not given yet; flags that are required come first, alone.
+  * A hidden flag is offered once a letter of its name is typed.
   * Otherwise commands are offered, and required flags.
-  * Values of flags and arguments of commands are left to the shell.
+  * Values of flags and arguments of commands are left to the shell, except the names of contexts.
 """
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Callable, Sequence
 from typing import Final
@@ -51,6 +53,8 @@ def find_choices(root: Command, inherited_flags: InheritedFlags, words: Sequence
     """Return what may stand in place of the last word, with descriptions, and FILE_NAMES or NO_FILE_NAMES."""
     *before, typed = words
     root_flags = FlagSet(inherited_flags([root]))
+    if "context" in root_flags.by_name and (before[-1:] == ["--context"] or typed.startswith("--context=")):
+        return _matching(typed.removeprefix("--context="), _context_choices()), NO_FILE_NAMES
     try:
         found = find(root, root_flags, before)
         command = found.command
@@ -81,6 +85,15 @@ def _word_choices(command: Command) -> Choices:
     return [(child.name, child.summary) for child in children] or [(word, "") for word in command.choices]
 
 
+def _context_choices() -> Choices:
+    from etcdkit.client.contexts import ContextFile
+
+    try:
+        return [(name, "") for name in sorted(ContextFile(os.environ).tables) if name.isprintable()]
+    except ValueError:
+        return []
+
+
 def _explained(root: Command, root_flags: FlagSet, words: Sequence[str]) -> Choices:
     """Return the commands that `help` can explain after `words`."""
     try:
@@ -95,7 +108,8 @@ def _flag_choices(
     if "=" in typed:
         return [], FILE_NAMES
     required = _flag_names(typed, flags, given, command.required)
-    return required or _flag_names(typed, flags, given, [flag.name for flag in flags]), NO_FILE_NAMES
+    offered = [flag.name for flag in flags if typed.strip("-") or not flag.is_hidden]
+    return required or _flag_names(typed, flags, given, offered), NO_FILE_NAMES
 
 
 def _flag_names(typed: str, flags: Sequence[CommandFlag], given: ParsedFlags, names: Sequence[str]) -> Choices:

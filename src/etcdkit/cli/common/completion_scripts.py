@@ -38,7 +38,7 @@ _PROGRAM() {
       *) choices+=("${${choice//:/\\:}/$'\t'/:}") ;;
     esac
   done
-  (( $#choices )) && _describe PROGRAM choices
+  (( $#choices )) && { compset -P '-*='; _describe PROGRAM choices }
 }
 # As a file of $fpath this is the function itself; otherwise it is registered.
 if [[ ${funcstack[1]} == _PROGRAM ]]; then _PROGRAM; else compdef _PROGRAM PROGRAM; fi
@@ -50,7 +50,8 @@ _FISH: Final = r"""function __PROGRAM_complete
   if test "$choices" = :0
     __fish_complete_path $words[-1]
   else
-    string match -v ':*' -- $choices
+    set -l flag (string match -r -- '^-.*=' $words[-1])
+    string match -v ':*' -- $choices | string replace -r '^' -- "$flag"
   end
 end
 complete -c PROGRAM -f -a '(__PROGRAM_complete)'
@@ -61,9 +62,10 @@ _POWERSHELL: Final = r"""Register-ArgumentCompleter -Native -CommandName PROGRAM
   $words = @($line.CommandElements | Select-Object -Skip 1 |
     Where-Object { $_.Extent.StartOffset -lt $cursor } | ForEach-Object { $_.Extent.Text })
   if (-not $typed) { $words += '' }
+  $flag = [regex]::Match($typed, '^-.*=').Value
   PROGRAM __complete @words 2>$null | Where-Object { $_ -notlike ':*' } | ForEach-Object {
     $name, $text = $_ -split "`t", 2
-    [System.Management.Automation.CompletionResult]::new($name, $name, 'ParameterValue', $text ? $text : $name)
+    [System.Management.Automation.CompletionResult]::new("$flag$name", $name, 'ParameterValue', $text ? $text : $name)
   }
 }
 """

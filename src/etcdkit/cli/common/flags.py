@@ -37,14 +37,17 @@ class FlagError(Exception):
 class CommandFlag:
     """One flag of a command. `default` has the form in which a user would type it."""
 
-    __slots__ = ("name", "kind", "default", "usage", "shorthand")
+    __slots__ = ("name", "kind", "default", "usage", "shorthand", "is_hidden")
 
-    def __init__(self, name: str, kind: str, default: str, usage: str, shorthand: str = "") -> None:
+    def __init__(
+        self, name: str, kind: str, default: str, usage: str, shorthand: str = "", *, is_hidden: bool = False
+    ) -> None:
         self.name = name
         self.kind = kind
         self.default = default
         self.usage = usage
         self.shorthand = shorthand
+        self.is_hidden = is_hidden  # from the lists of all flags, which stay those of upstream
 
     @property
     def is_boolean(self) -> bool:

@@ -22,7 +22,8 @@ INTRODUCTION: Final = (
     "  etcdctl put greeting hello",
     "  etcdctl get greeting",
     "  etcdctl --endpoints=127.0.0.1:2379 endpoint status -w table",
-    "  etcdctl help watch",
+    "  etcdctl --context=staging member list",
+    "  etcdctl help context",
 )
 GROUPS: Final = {
     "Keys": ("put", "get", "del", "ls", "txn", "watch", "history"),
@@ -33,7 +34,7 @@ GROUPS: Final = {
     "Backups": ("snapshot",),
     "Access": ("auth", "user", "role"),
     "Diagnosis": ("doctor", "dashboard", "top", "usage", "check"),
-    "This program": ("help", "options", "completion", "version"),
+    "This program": ("help", "options", "context", "completion", "version"),
 }
 
 
@@ -98,7 +99,7 @@ def _commands(command: Command) -> Iterable[tuple[str, str]]:
 
 
 def _flag_lines(flags: Iterable[CommandFlag]) -> list[str]:
-    by_name = sorted(flags, key=lambda flag: flag.name)
+    by_name = sorted((flag for flag in flags if not flag.is_hidden), key=lambda flag: flag.name)
     return _align([(_flag_head(flag), flag.usage) for flag in by_name], first_tabs=0)
 
 

@@ -3,6 +3,8 @@
 Settings come from the command line, else from ETCDCTL_* variables, else from the defaults. They are read when the
 client is created, after the command has checked its own arguments. If a variable and its flag are both set, the program
 ends, because one of them would silently be ignored. Unknown variables cause a warning.
+
+With a context (see `client.contexts`), its table takes the place of the connection's variables.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ from collections.abc import Mapping, MutableMapping
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import GoError, to_bytes, to_text
+from etcdkit.base.go_text import GoError, join_escapes, to_bytes, to_text
 from etcdkit.cli.common.behave_as import BEHAVE_AS_VARIABLE, read_behavior
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit
 from etcdkit.cli.common.flags import INT, ParsedFlags
@@ -28,6 +30,7 @@ if TYPE_CHECKING:
     AnyClient = TypeVar("AnyClient", RpcClient, AsyncRpcClient)
 
 VARIABLE_PREFIX: Final = "ETCDCTL_"
+CONTEXT_VARIABLE: Final = "ETCDCTL_CONTEXT"
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
 # As in etcd's client: larger requests are refused without being sent.
@@ -53,6 +56,11 @@ class Session(CommandSession):
         self.is_endless = False  # It waits for its cluster without a time limit. Set before a client is made.
         # Variables with the same prefix that the command reads itself.
         self.own_variables: tuple[str, ...] = ()
+        # As for all variables, an empty one is not set. An empty flag is an unknown name.
+        self.context = (
+            flags.string("context") if flags.is_given("context") else environment.get(CONTEXT_VARIABLE) or None
+        )
+        self.from_context: Mapping[str, str] = {}  # the flags that the context has set
         self._settled = False
         self._discovered: list[str] | None = None  # None: DNS was not asked yet.
         self._client: RpcClient | None = None
@@ -80,33 +88,44 @@ class Session(CommandSession):
         return self._discovered or self.flags.strings("endpoints")
 
     def settle(self) -> None:
-        """Store the values of the variables in the flags."""
+        """Store the values of the variables and of the context in the flags."""
         if self._settled:
             return
-        self._settled = True
+        ignored: tuple[str, ...] = ()
+        if self.context is not None:
+            from etcdkit.client.contexts import CONNECTION_VARIABLES
+
+            ignored = CONNECTION_VARIABLES
         given = {variable_of(flag.name) for flag in GLOBAL_FLAGS if self.flags.is_given(flag.name)}
         used = set()
         for flag in GLOBAL_FLAGS:
             name = variable_of(flag.name)
             text = self.environment.get(name, "")
-            if text and name not in given:
+            if text and name not in given and name not in ignored:
                 used.add(name)
                 try:
                     self.flags.set(flag.name, text)
                 except GoError:
                     # As in etcdctl: if a variable is invalid, the default stays.
                     continue
-        self._check_variables(given, used)
+        self._check_variables(given, {*used, *ignored})
+        if self.context is not None:
+            self._apply_context(self.context)
         if self.flags.boolean("debug"):
             self._print_settings()
+        self._settled = True  # Not after an error: a retry must not go on with the default endpoint.
 
     def renewed(self) -> Session:
         """Return a session that asks DNS again, as a new command would."""
         self.settle()
         session = Session(self.flags, self.environment, self.activity)
         session._settled = True
+        session.from_context = self.from_context
         session._ssl_contexts = self._ssl_contexts  # They reload their files, and keep the last good ones.
         return session
+
+    def warn(self, text: str) -> None:
+        self.print_error(f"Warning: {text}\n")
 
     def ask_secrets(self) -> None:
         """Ask now for the password and the key's passphrase, if they are needed. Both are remembered."""
@@ -214,6 +233,17 @@ class Session(CommandSession):
 
     # ---- helpers
 
+    def _apply_context(self, name: str) -> None:
+        from etcdkit.client.contexts import read_context
+
+        given = [flag.name for flag in GLOBAL_FLAGS if self.flags.is_given(flag.name)]
+        try:
+            self.from_context = read_context(join_escapes(name), given, self.environment, self.warn)
+            for key, text in self.from_context.items():
+                self.flags.set(key, text)
+        except ValueError as error:
+            raise Exit(BAD_ARGS, str(error)) from None
+
     def _make_client(
         self,
         kind: type[AnyClient],
@@ -261,23 +291,30 @@ class Session(CommandSession):
 
     def _discover(self) -> list[str]:
         domain = self.flags.string("discovery-srv")
-        if not domain:
+        has_endpoints = self.flags.is_given("endpoints")
+        # --endpoints overrides the servers of the context's domain. That stays the name in their certificates.
+        if not domain or (
+            has_endpoints and "endpoints" not in self.from_context and "discovery-srv" in self.from_context
+        ):
             return []
         from etcdkit.cli.common.discovery import find_endpoints
         from etcdkit.transport.srv import LookupFailed
 
         is_insecure = self.flags.boolean("insecure-discovery")
         try:
-            return find_endpoints(domain, self.flags.string("discovery-srv-name"), is_insecure=is_insecure)
+            found = find_endpoints(domain, self.flags.string("discovery-srv-name"), is_insecure=is_insecure)
         except LookupFailed as error:
             raise Exit(ERROR, str(error)) from None
+        if self.context is not None and not (found or has_endpoints):  # The default endpoint may be another cluster.
+            raise Exit(ERROR, f"the SRV records of {domain} list no endpoint with TLS")
+        return found
 
     def _check_variables(self, given: set[str], used: set[str]) -> None:
         from_environment: MutableMapping[str, str] = {
             name: text for name, text in self.environment.items() if name.startswith(VARIABLE_PREFIX)
         }
         for name, text in from_environment.items():
-            if name in used or name in self.own_variables or name == BEHAVE_AS_VARIABLE:
+            if name in used or name in self.own_variables or name in (BEHAVE_AS_VARIABLE, CONTEXT_VARIABLE):
                 continue
             from etcdkit.cli.common.zap import log_line
 
@@ -307,7 +344,9 @@ class Session(CommandSession):
             if flag.name in RARE_FLAGS and not self.flags.is_given(flag.name):
                 continue
             value = self.flags.value(flag.name)
-            if isinstance(value, bool):
+            if flag.name in ("password", "auth-jwt-token") and flag.name in self.from_context:
+                shown = "(from the context)"
+            elif isinstance(value, bool):
                 shown = "true" if value else "false"
             elif flag.kind == INT:
                 shown = str(value)

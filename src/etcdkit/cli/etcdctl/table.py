@@ -41,6 +41,7 @@ GLOBAL_FLAGS: Final = (
     CommandFlag("user", STRING, "", "user[:password]; asks for the password when it is missing"),
     CommandFlag("write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", "w"),
 )
+CONTEXT_FLAG: Final = CommandFlag("context", STRING, "", "context to take the settings from", is_hidden=True)
 
 CONSISTENCY_FLAG: Final = CommandFlag(
     "consistency", STRING, "l", "l: linearizable, s: serializable (answered by one member alone)"
@@ -107,6 +108,34 @@ ELECT_DETAILS: Final = """Waits until it is elected, prints its key and its prop
 DASHBOARD_DETAILS: Final = """Prints the address of a page on 127.0.0.1, and serves it until interrupted. The page uses
 the endpoints, the certificates and the user of this command, for any etcd from 3.4 on. The address
 contains a secret: whoever knows it may do what the user may do."""
+
+CONTEXT_DETAILS: Final = """Every command takes --context=NAME, or ETCDCTL_CONTEXT. Its settings then come from the
+table [NAME] in $XDG_CONFIG_HOME/etcdkit/contexts.toml (default: ~/.config). The keys are the global flags:
+
+[staging]
+endpoints = ["10.0.0.1:2379", "10.0.0.2:2379"]
+cacert = "staging-ca.pem"
+user = "app"
+
+Relative paths start at the file. Flags override the context. The connection's ETCDCTL_ variables are ignored."""
+
+CONTEXT: Final = Command(
+    "context",
+    "<subcommand>",
+    "Settings of clusters by name",
+    details=CONTEXT_DETAILS,
+    children=(
+        Command(
+            "list",
+            "",
+            "Lists the names that --context takes",
+            details="The simple format lists those that are set: name, endpoints, discovery domain, user.",
+            module="context",
+            function="run_list",
+        ),
+    ),
+    is_addition=True,
+)
 
 LEASE: Final = Command(
     "lease",
@@ -309,6 +338,7 @@ ROOT: Final = Command(
         DOWNGRADE,
         Command("options", "", "Lists the flags that every command takes", module="options"),
         *KEY_COMMANDS,
+        CONTEXT,
         DOCTOR,
         Command(
             "dashboard",
@@ -355,7 +385,7 @@ def own_flags(path: list[Command]) -> list[CommandFlag]:
 
 def inherited_flags(path: list[Command]) -> list[CommandFlag]:
     """Return the flags that the last command inherits from its groups and from etcdctl itself."""
-    return [*GLOBAL_FLAGS, *(flag for group in path[:-1] for flag in group.flags)]
+    return [*GLOBAL_FLAGS, CONTEXT_FLAG, *(flag for group in path[:-1] for flag in group.flags)]
 
 
 def flags_of(path: list[Command]) -> list[CommandFlag]:

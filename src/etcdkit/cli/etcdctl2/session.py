@@ -148,6 +148,8 @@ class V2Session:
                 raise error_line(BAD_CONNECTION, error) from None
 
     def _find_endpoints(self) -> list[str]:
+        if self._variable("context"):  # Otherwise the command would go to another cluster than the user expects.
+            raise plain_line("API 2 has no contexts: unset ETCDCTL_CONTEXT, and pass --endpoints")
         found = self._discover()
         if found:
             return found

@@ -24,7 +24,7 @@ from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.core.failure import explain
 from etcdkit.client.keys.folders import FolderReader
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
-from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, Default, Options, make_options
+from etcdkit.client.options import Default, Options, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
@@ -76,10 +76,11 @@ class Client:
         key_password: Text | None = None,
         ssl_context: ssl.SSLContext | None = None,
         namespace: Text = "",
-        timeout: float | None = TIMEOUT_SECONDS_DEFAULT,
+        timeout: float | None | Default = Default.AUTO,
         discovery_srv: str = "",
         discovery_srv_name: str = "",
         insecure_discovery: bool | Default = Default.AUTO,
+        context: str | None = None,
     ) -> None:
         """`endpoints`: `host:port`, several with commas or as a sequence. Without them etcdctl's variables are read
         (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
@@ -88,11 +89,14 @@ class Client:
         terminal or from standard input. `ssl_context` replaces these four, and alone decides which servers are trusted.
 
         `namespace` is put before all keys, and is not shown. `timeout`: seconds for each request with all its
-        repetitions; None: no limit. A call's own `timeout=` replaces it.
+        repetitions, 5 by default; None: no limit. A call's own `timeout=` replaces it.
 
         `discovery_srv`, `discovery_srv_name`, `insecure_discovery`: as etcdctl's flags. The domain's SRV records are
         read once, now. That blocks for at most `timeout`, and raises NotSent if it fails. With a password and TLS
         settings, records without TLS are used only with `insecure_discovery=True`.
+
+        `context`: a table of etcdctl's contexts.toml, which is read instead of the variables. Other arguments override
+        it. Raise ValueError if it is missing or invalid.
         """
         options = make_options(
             endpoints,
@@ -108,12 +112,13 @@ class Client:
             discovery_srv=discovery_srv,
             discovery_srv_name=discovery_srv_name,
             insecure_discovery=insecure_discovery,
+            context=context,
         )
         self.options = options
         self.space = options.space
         self._lifecycle = Lifecycle()
         self._connections = Connections(options, self._lifecycle)
-        self._login = self._connections.login = SharedLogin(self._connections, timeout)
+        self._login = self._connections.login = SharedLogin(self._connections, options.timeout)
         self._spare = _Spare(options, self._login, self._lifecycle)
         self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
         self.cluster = Cluster(self)

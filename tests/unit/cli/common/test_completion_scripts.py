@@ -33,7 +33,7 @@ class Terminal:
             stderr=terminal,
             cwd=folder,
             start_new_session=True,
-            env=clean_environment({"PATH": path, "TERM": "dumb", "PS1": PROMPT}),
+            env=clean_environment({"PATH": path, "TERM": "dumb", "PS1": PROMPT, "XDG_CONFIG_HOME": str(folder)}),
         )
         os.close(terminal)
         # Only then does bash take each key by itself.
@@ -58,6 +58,8 @@ class Terminal:
 
 def test_bash_completes_commands_flags_and_file_names(tmp_path: Path) -> None:
     (tmp_path / "some_file").touch()
+    (tmp_path / "etcdkit").mkdir()
+    (tmp_path / "etcdkit/contexts.toml").write_text("[staging]")
     bash = Terminal(tmp_path)
     try:
         bash.type("source <(etcdctl completion bash; etcdutl completion bash)\r", PROMPT)
@@ -67,6 +69,7 @@ def test_bash_completes_commands_flags_and_file_names(tmp_path: Path) -> None:
             ("etcdctl get --pri", "--print-value-only "),
             ("etcdctl lease " + TAB, "timetolive"),
             ("etcdctl get --cacert=so", "--cacert=some_file "),
+            ("etcdctl --context=st", "--context=staging "),
             ("etcdutl snapshot restore --initial-cluster-t", "--initial-cluster-token "),
         ):
             bash.type(DELETE_LINE + keys + TAB, completed)

@@ -44,6 +44,7 @@ def test_a_get_from_an_ip_address_imports_nothing_for_names_or_tls() -> None:
             f"from etcdkit.cli.etcdctl.main import run; run(['get', 'k', '--endpoints={server.endpoint}'])"
         )
     assert "etcdkit.client.rpc.client" in modules and not modules & {"encodings.idna", "ssl", "asyncio", "logging"}
+    assert not modules & {"etcdkit.client.contexts", "tomllib"}
 
 
 def test_a_command_without_a_client_brings_no_protobuf_in() -> None:

@@ -35,11 +35,13 @@ def run(session: Session) -> None:
 
 def _read_flags(session: Session) -> dict[str, str]:
     flags = session.flags
-    values = {name: flags.string(name) for name in ("cacert", "cert", "key")}
-    values["user"] = flags.string("user").partition(":")[0]
+    values = {"context": session.context or "", **{name: flags.string(name) for name in ("cacert", "cert", "key")}}
+    if "user" not in session.from_context:  # --user would drop the context's password.
+        values["user"] = flags.string("user").partition(":")[0]
     values["insecure-skip-tls-verify"] = "true" * flags.boolean("insecure-skip-tls-verify")
     values["insecure-transport"] = "" if flags.boolean("insecure-transport") else "false"
-    if flags.string("discovery-srv") and not flags.boolean("insecure-discovery"):  # The certificates have that name.
+    has_own_domain = flags.string("discovery-srv") and "discovery-srv" not in session.from_context
+    if has_own_domain and not flags.boolean("insecure-discovery"):  # The certificates have that name.
         values |= {name: flags.string(name) for name in ("discovery-srv", "discovery-srv-name")}
         values["insecure-discovery"] = "false"
     return values

@@ -46,7 +46,8 @@ def _check_standard_input(session: Session) -> None:
     user, password, token = map(session.flags.string, ("user", "password", "auth-jwt-token"))
     if user and ":" not in user and not (password or token):
         # The prompt would take the first key for the password.
-        raise Exit(BAD_ARGS, "standard input cannot have both the keys and the password: set ETCDCTL_PASSWORD")
+        place = "the context's password" if session.context else "ETCDCTL_PASSWORD"
+        raise Exit(BAD_ARGS, f"standard input cannot have both the keys and the password: set {place}")
 
 
 def _print_report(report: ImportReport, *, overwrite: bool, dry_run: bool) -> None:

@@ -1,0 +1,185 @@
+"""Contexts: the settings of clusters by name, in one TOML file. etcdctl and the Python client both read it here.
+
+Rules
+  * The file is read only if a context is named: there is no current one.
+  * A table's keys are etcdctl's global flags. Its values are returned as the texts of those flags.
+  * What the caller gives replaces the key, and the keys that belong to it. The connection's variables are ignored.
+  * Errors are ValueError. They name the file, the table and the key, but never a value, which may be a secret.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import tomllib
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import Final
+
+from etcdkit.base.duration import parse_nanoseconds
+from etcdkit.base.go_text import GoError
+from etcdkit.base.text_encoding import detect_encoding
+from etcdkit.client.rpc.endpoint import Endpoint
+
+# Enough for thousands of contexts.
+FILE_BYTES_MAX: Final = 1024 * 1024
+
+# The kinds of values, as errors describe them.
+_TEXT: Final = "a text in quotes"
+_PATH: Final = "a path in quotes; single quotes if it has a backslash"
+_ENDPOINTS: Final = 'a list such as ["host1:2379", "host2:2379"]'
+_DURATION: Final = 'a duration such as "5s"'
+_BOOLEAN: Final = "true or false, without quotes"
+_NUMBER: Final = "a number of bytes, without quotes"
+
+KINDS: Final = {
+    **dict.fromkeys(("user", "password", "auth-jwt-token", "discovery-srv", "discovery-srv-name", "write-out"), _TEXT),
+    **dict.fromkeys(("cacert", "cert", "key"), _PATH),
+    **dict.fromkeys(("command-timeout", "dial-timeout", "keepalive-time", "keepalive-timeout"), _DURATION),
+    **dict.fromkeys(("insecure-discovery", "insecure-skip-tls-verify", "insecure-transport", "debug", "hex"), _BOOLEAN),
+    **dict.fromkeys(("max-recv-bytes", "max-request-bytes"), _NUMBER),
+    "endpoints": _ENDPOINTS,
+}
+SECRET_KEYS: Final = ("password", "auth-jwt-token")
+# All other keys are settings of the connection.
+OUTPUT_KEYS: Final = ("debug", "hex", "write-out")
+CONNECTION_VARIABLES: Final = tuple(
+    "ETCDCTL_" + key.upper().replace("-", "_") for key in KINDS if key not in OUTPUT_KEYS
+)
+# The keys that would win over a given setting, or would be combined with it wrongly.
+_REPLACED_BY: Final = {
+    "user": SECRET_KEYS,
+    "password": SECRET_KEYS,
+    "cert": ("key",),
+    "cacert": ("insecure-skip-tls-verify",),
+    "discovery-srv": ("endpoints",),
+}
+
+
+def read_context(
+    name: str, given: Collection[str], environment: Mapping[str, str], warn: Callable[[str], None]
+) -> dict[str, str]:
+    """Return the settings of a context, except those that the `given` flags replace."""
+    file = ContextFile(environment)
+    settings = file.settings(name)
+    if not {"endpoints", "discovery-srv"} & {*settings, *given}:
+        # The default endpoint could be another cluster, and would get the password.
+        raise ValueError(f"{file.path}: context {name!r} needs endpoints or discovery-srv")
+    file.warn_of_exposed_secrets(warn)
+    ignored = [variable for variable in CONNECTION_VARIABLES if environment.get(variable)]
+    if environment.get("ETCDCTL_CONTEXT", "") not in ("", name):
+        ignored.append("ETCDCTL_CONTEXT")
+    if ignored:
+        warn(f"context {name!r} ignores {', '.join(sorted(ignored))}")
+    replaced = {*given, *(key for flag in given for key in _REPLACED_BY.get(flag, ()))}
+    return {key: text for key, text in settings.items() if key not in replaced}
+
+
+class ContextFile:
+    """The parsed file. A table is checked when it is used, so that a mistake in one context blocks no other."""
+
+    def __init__(self, environment: Mapping[str, str]) -> None:
+        self.path = _find_path(environment)
+        try:
+            with open(self.path, "rb") as file:
+                content = file.read(FILE_BYTES_MAX + 1)
+                self._mode = os.fstat(file.fileno()).st_mode
+            self.tables = _parse_tables(content)
+        except OSError as error:
+            raise ValueError(f"cannot read the contexts in {self.path}: {(error.strerror or '').lower()}") from None
+        except (ValueError, RecursionError) as error:
+            raise ValueError(f"{self.path}: {error}") from None
+
+    def settings(self, name: str) -> dict[str, str]:
+        if name not in self.tables:
+            raise ValueError(f"{self.path}: unknown context {name!r}; {_suggest(name, self.tables)}")
+        try:
+            # Not the folder of a link's target: secrets are often beside the link, and the target is replaced.
+            folder = os.path.dirname(self.path)
+            settings = {key: _flag_text(key, value, folder) for key, value in self.tables[name].items()}
+        except ValueError as error:
+            raise ValueError(f"{self.path}: context {name!r}: {error}") from None
+        if "password" not in settings and ":" in settings.get("user", ""):
+            settings["user"], _, settings["password"] = settings["user"].partition(":")
+        return settings
+
+    def warn_of_exposed_secrets(self, warn: Callable[[str], None]) -> None:
+        if sys.platform == "win32" or not self._mode & 0o044:  # On Windows, the mode does not tell who can read.
+            return
+        if any(table.keys() & SECRET_KEYS or ":" in str(table.get("user")) for table in self.tables.values()):
+            warn(f"{self.path} has a password or token, and other users can read it; restrict it with chmod 600")
+
+
+def _find_path(environment: Mapping[str, str]) -> str:
+    """As the XDG specification demands, a relative folder is ignored: the working directory must choose no cluster."""
+    for folder in (environment.get("XDG_CONFIG_HOME", ""), os.path.join("~", ".config")):
+        if os.path.isabs(expanded := os.path.expanduser(folder)):
+            return os.path.join(expanded, "etcdkit", "contexts.toml")
+    raise ValueError("cannot find the contexts without a home directory: set XDG_CONFIG_HOME to an absolute path")
+
+
+def _parse_tables(content: bytes) -> dict[str, dict[str, object]]:
+    if len(content) > FILE_BYTES_MAX:
+        raise ValueError(f"the file is larger than {FILE_BYTES_MAX} bytes")
+    # A comment may be in a legacy encoding. `_flag_text` refuses a value that is.
+    tables = tomllib.loads(content.decode(detect_encoding(content), "replace"))
+    for name, table in tables.items():
+        if not isinstance(table, dict):
+            raise ValueError(f"{name!r} is outside of a context; begin each context with a line [NAME]")
+        if any(isinstance(value, dict) for value in table.values()):
+            raise ValueError(f'context {name!r} contains a table; a name with a dot needs quotes, as in ["a.b"]')
+    return tables
+
+
+def _flag_text(key: str, value: object, folder: str) -> str:
+    """Return a value as it would follow its flag."""
+    if key not in KINDS:
+        raise ValueError(f"unknown key {key!r}; {_suggest(key, KINDS)}")
+    kind = KINDS[key]
+    if kind == _BOOLEAN and isinstance(value, bool):
+        return str(value).lower()
+    if kind == _NUMBER and type(value) is int and 0 <= value < 2**63:
+        return str(value)
+    if kind == _ENDPOINTS and isinstance(value, list) and all(isinstance(each, str) for each in value):
+        value = ",".join(value)
+    if kind in (_BOOLEAN, _NUMBER) or not isinstance(value, str):
+        raise ValueError(f"{key} must be {kind}")
+    if not value:
+        raise ValueError(f"{key} is empty")
+    if "\N{REPLACEMENT CHARACTER}" in value:
+        raise ValueError(f"{key} is in an unknown encoding; save the file as UTF-8")
+    if kind == _TEXT:
+        return value
+    if kind == _PATH and min(value) >= " ":  # "certs\new.pem" has a line break
+        return _resolve(value, folder)
+    if kind == _DURATION and _is_duration(value):
+        return value
+    if kind == _ENDPOINTS and all(endpoints := [each.strip() for each in value.split(",")]):
+        return ",".join(_resolve_socket(each, folder) for each in endpoints)
+    raise ValueError(f"{key} must be {kind}")
+
+
+def _is_duration(text: str) -> bool:
+    try:
+        return parse_nanoseconds(text) >= 0
+    except GoError:
+        return False
+
+
+def _resolve(path: str, folder: str) -> str:
+    return os.path.join(folder, os.path.expanduser(path))
+
+
+def _resolve_socket(text: str, folder: str) -> str:
+    endpoint = Endpoint(text)
+    if endpoint.network != "unix":
+        return text
+    return text.removesuffix(endpoint.shown) + _resolve(endpoint.shown, folder)
+
+
+def _suggest(word: str, known: Iterable[str]) -> str:
+    from difflib import get_close_matches
+
+    by_lower_case = {name.lower(): name for name in known}
+    if close := get_close_matches(word.lower(), by_lower_case, 1):
+        return f"did you mean {by_lower_case[close[0]]!r}?"
+    return f"known: {', '.join(map(repr, sorted(known))) or 'none'}"

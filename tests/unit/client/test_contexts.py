@@ -1,0 +1,226 @@
+"""The file of contexts, and what the Python client takes from it."""
+
+import os
+import ssl
+import warnings
+
+import pytest
+
+from etcdkit import AsyncClient, Client
+from etcdkit.cli.common import flags
+from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
+from etcdkit.client import contexts, discovery
+from etcdkit.client.contexts import ContextFile, read_context
+
+PROD = '[prod]\nendpoints = ["a:1", "b:2"]\n'
+SECRET = "hunter2"
+
+
+@pytest.fixture
+def write(tmp_path, monkeypatch):
+    """Saves the file, and returns its path. No variable of etcdctl is set."""
+    for name in [name for name in os.environ if name.startswith("ETCDCTL_")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.setenv("HOME", str(tmp_path / "home"))
+    path = tmp_path / "etcdkit/contexts.toml"
+    path.parent.mkdir()
+
+    def save(content, mode=0o600):
+        path.write_bytes(content.encode() if isinstance(content, str) else content)
+        path.chmod(mode)
+        return path
+
+    return save
+
+
+def read(name="prod", given=(), warn=pytest.fail):
+    return read_context(name, given, os.environ, warn)
+
+
+def test_the_keys_are_the_global_flags():
+    kinds = {
+        contexts._BOOLEAN: flags.BOOL,
+        contexts._NUMBER: flags.INT,
+        contexts._DURATION: flags.DURATION,
+        contexts._ENDPOINTS: flags.STRINGS,
+    }
+    ours = {key: kinds.get(kind, flags.STRING) for key, kind in contexts.KINDS.items()}
+
+    assert ours == {flag.name: flag.kind for flag in GLOBAL_FLAGS}
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+def test_the_file_is_read_as_editors_save_it(write, encoding, newline):
+    write(f'{PROD}user = "zoë:a:b "\nhex = true\nmax-recv-bytes = 1_000'.replace("\n", newline).encode(encoding))
+
+    assert read() == {
+        "endpoints": "a:1,b:2",
+        "user": "zoë",
+        "password": "a:b ",
+        "hex": "true",
+        "max-recv-bytes": "1000",
+    }
+
+
+def test_a_legacy_encoding_is_harmless_in_a_comment_and_refused_in_a_value(write):
+    write(f'# Zürich\n{PROD}[other]\npassword = "é"'.encode("cp1252"))
+
+    assert read() == {"endpoints": "a:1,b:2"}
+    with pytest.raises(ValueError, match="password is in an unknown encoding"):
+        read("other")
+
+
+@pytest.mark.parametrize(
+    ("content", "text"),
+    [
+        (f'{PROD}pasword = "{SECRET}"', "context 'prod': unknown key 'pasword'; did you mean 'password'?"),
+        (f'{PROD}DIAL_TIMEOUT = "1s"', "did you mean 'dial-timeout'?"),
+        (f'{PROD}context = "other"', "unknown key 'context'"),
+        (f"{PROD}password = {SECRET}", "line 3"),
+        (f'{PROD}password = "{SECRET}\n', "line 3"),
+        (f'{PROD}password = ["{SECRET}"]', "password must be a text in quotes"),
+        (f"{PROD}password = 1234", "password must be a text in quotes"),
+        (f'{PROD}insecure-skip-tls-verify = "false"', "must be true or false"),
+        (f"{PROD}max-recv-bytes = true", "must be a number"),
+        (f"{PROD}max-recv-bytes = -1", "must be a number"),
+        (f"{PROD}dial-timeout = 5", "must be a duration"),
+        (f'{PROD}dial-timeout = "{SECRET}"', "must be a duration"),
+        (f'{PROD}cacert = ""', "cacert is empty"),
+        (f'{PROD}cacert = "certs\\new.pem"', "single quotes if it has a backslash"),
+        (f"{PROD}{PROD}", "twice"),
+        ("[prod]\nendpoints = [2379]", "endpoints must be a list"),
+        ('[prod]\nendpoints = "a:1,,b:2"', "endpoints must be a list"),
+        ("[prod]\nendpoints = []", "endpoints is empty"),
+        (f'[prod]\nuser = "root:{SECRET}"', "needs endpoints or discovery-srv"),
+        (f'password = "{SECRET}"\n{PROD}', "'password' is outside of a context"),
+        ('[prod.eu]\nendpoints = "a:1"', "a name with a dot needs quotes"),
+        ("[Prod]\n[dev]", "unknown context 'prod'; did you mean 'Prod'?"),
+        ("[dev]\n[test]", "unknown context 'prod'; known: 'dev', 'test'"),
+        pytest.param("#" * (contexts.FILE_BYTES_MAX + 1), "larger than", id="large"),
+    ],
+)
+def test_a_mistake_is_named_without_its_value(write, content, text):
+    path = write(content)
+
+    with pytest.raises(ValueError) as raised:
+        read()
+
+    message = str(raised.value)
+    assert message.startswith(f"{path}: ") and text in message and SECRET not in message
+
+
+def test_paths_start_beside_the_file_even_if_it_is_a_link(write, tmp_path):
+    path = write('[prod]\nendpoints = "unix://a.sock, unixs:///b"\ncacert = "ca.pem"\ncert = "~/c"\nkey = "/k"')
+    path.symlink_to(path.rename(tmp_path / "dotfile"))
+
+    assert read() == {
+        "endpoints": f"unix://{path.parent}/a.sock,unixs:///b",
+        "cacert": f"{path.parent}/ca.pem",
+        "cert": f"{tmp_path}/home/c",
+        "key": "/k",
+    }
+
+
+@pytest.mark.parametrize("folder", ["", "."])
+def test_the_working_directory_chooses_no_file(write, tmp_path, monkeypatch, folder):
+    write(PROD)
+    monkeypatch.chdir(tmp_path)
+
+    with pytest.raises(ValueError, match=f"{tmp_path}/home/.config/etcdkit/contexts.toml: no such file"):
+        ContextFile({"XDG_CONFIG_HOME": folder})
+
+
+@pytest.mark.parametrize(
+    ("line", "mode", "warns"),
+    [
+        ('password = "x"', 0o604, True),
+        ('user = "a:x"', 0o640, True),
+        ('auth-jwt-token = "x"', 0o644, True),
+        ('password = "x"', 0o600, False),
+        ('user = "a"', 0o644, False),
+    ],
+)
+def test_a_secret_that_others_can_read_gets_a_warning(write, line, mode, warns):
+    write(f"{PROD}[other]\n{line}", mode)
+    notes = []
+
+    read(warn=notes.append)
+
+    assert ["chmod 600" in note for note in notes] == [True] * warns
+
+
+@pytest.mark.parametrize(
+    ("given", "dropped"),
+    [
+        ("user", "user password auth-jwt-token"),
+        ("password", "password auth-jwt-token"),
+        ("cert", "cert key"),
+        ("cacert", "insecure-skip-tls-verify"),
+        ("discovery-srv", "endpoints"),
+        ("endpoints", "endpoints"),
+    ],
+)
+def test_a_flag_replaces_the_keys_that_belong_to_it(write, given, dropped):
+    write(f'{PROD}user = "a:b"\nauth-jwt-token = "t"\ncert = "c"\nkey = "k"\ninsecure-skip-tls-verify = true')
+
+    assert read().keys() - read(given=[given]).keys() == set(dropped.split())
+
+
+@pytest.mark.parametrize("kind", [Client, AsyncClient])
+def test_a_client_takes_the_context_instead_of_the_variables(write, monkeypatch, kind):
+    write(f'{PROD}command-timeout = "1m"\nwrite-out = "json"')
+    monkeypatch.setenv("ETCDCTL_USER", f"other:{SECRET}")
+    monkeypatch.setenv("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true")
+
+    with pytest.warns(
+        UserWarning, match="^context 'prod' ignores ETCDCTL_INSECURE_SKIP_TLS_VERIFY, ETCDCTL_USER$"
+    ) as got:
+        found = kind(context="prod").options
+
+    assert (found.endpoints, found.user, found.ssl_context, found.timeout) == (("a:1", "b:2"), b"", None, 60)
+    assert got[0].filename == __file__
+
+
+def test_arguments_override_the_context(write):
+    write(f'{PROD}user = "app:secret"\ncommand-timeout = "1m"\ninsecure-transport = false')
+    own = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+
+    found = Client("c:3", context="prod", password="new", timeout=5.0).options
+    assert (found.endpoints, found.user, found.password, found.timeout) == (("c:3",), b"app", b"new", 5)
+    assert found.ssl_context.check_hostname
+    found = Client(context="prod", user="me", ssl_context=own).options
+    assert (found.user, found.password, found.ssl_context) == (b"me", b"", own)
+
+
+def test_endpoints_override_the_servers_of_a_domain_but_not_their_name(write, monkeypatch):
+    write('[prod]\ndiscovery-srv = "x.test"\ninsecure-discovery = false')
+    monkeypatch.setattr(discovery, "find_urls", lambda domain, *_, **__: [f"https://{domain}:1"])
+
+    assert Client(context="prod").options.endpoints == ("https://x.test:1",)
+    found = Client("c:3", context="prod").options
+    assert (found.endpoints, found.server_name) == (("c:3",), "x.test") and found.ssl_context
+
+
+def test_a_client_refuses_what_it_cannot_follow(write):
+    write(f'{PROD}auth-jwt-token = "t"')
+
+    with pytest.raises(ValueError, match="auth-jwt-token, which only etcdctl supports"):
+        Client(context="prod")
+    with pytest.raises(ValueError, match="unknown context ''"):
+        Client(context="")
+    with pytest.raises(TypeError, match="goes into ssl_context"):
+        Client(context=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+
+
+def test_the_variable_changes_no_client(write, monkeypatch):
+    write(PROD)
+    monkeypatch.setenv("ETCDCTL_CONTEXT", "prod")
+    monkeypatch.setenv("ETCDCTL_ENDPOINTS", "c:3")
+
+    with pytest.warns(UserWarning, match="ETCDCTL_CONTEXT is ignored"):
+        found = Client().options
+    assert (found.endpoints, found.timeout) == (("c:3",), 5)
+    with warnings.catch_warnings(action="error"):
+        assert Client("d:4").options.endpoints == ("d:4",)
