@@ -109,11 +109,8 @@ def make_options(
     user, password = user or settings.get("user", ""), password or settings.get("password", "")
     is_insecure = needs_tls = False
     if ssl_context is None:
-        ca, cert, key = (
-            ca or settings.get("cacert", ""),
-            cert or settings.get("cert", ""),
-            key or settings.get("key", ""),
-        )
+        ca = ca or settings.get("cacert", "")
+        cert, key = cert or settings.get("cert", ""), key or settings.get("key", "")
         is_insecure = settings.get("insecure-skip-tls-verify") in TRUE_TEXTS
         needs_tls = bool(ca or cert) or is_insecure or settings.get("insecure-transport") == "false"
     if timeout is Default.AUTO:

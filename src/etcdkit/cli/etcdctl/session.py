@@ -56,10 +56,9 @@ class Session(CommandSession):
         self.is_endless = False  # It waits for its cluster without a time limit. Set before a client is made.
         # Variables with the same prefix that the command reads itself.
         self.own_variables: tuple[str, ...] = ()
-        # As for all variables, an empty one is not set. An empty flag is an unknown name.
-        self.context = (
-            flags.string("context") if flags.is_given("context") else environment.get(CONTEXT_VARIABLE) or None
-        )
+        self.context = environment.get(CONTEXT_VARIABLE) or None
+        if flags.is_given("context"):  # Unlike an empty variable, an empty flag is an unknown name.
+            self.context = flags.string("context")
         self.from_context: Mapping[str, str] = {}  # the flags that the context has set
         self._settled = False
         self._discovered: list[str] | None = None  # None: DNS was not asked yet.
@@ -291,12 +290,11 @@ class Session(CommandSession):
 
     def _discover(self) -> list[str]:
         domain = self.flags.string("discovery-srv")
-        has_endpoints = self.flags.is_given("endpoints")
-        # --endpoints overrides the servers of the context's domain. That stays the name in their certificates.
-        if not domain or (
-            has_endpoints and "endpoints" not in self.from_context and "discovery-srv" in self.from_context
-        ):
+        if not domain:
             return []
+        has_endpoints = self.flags.is_given("endpoints")
+        if has_endpoints and "endpoints" not in self.from_context and "discovery-srv" in self.from_context:
+            return []  # --endpoints overrides the servers of the context's domain, but not the name in certificates.
         from etcdkit.cli.common.discovery import find_endpoints
         from etcdkit.transport.srv import LookupFailed
 
