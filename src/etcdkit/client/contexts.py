@@ -64,7 +64,8 @@ def read_context(
     if not {"endpoints", "discovery-srv"} & {*settings, *given}:
         # The default endpoint could be another cluster, and would get the password.
         raise ValueError(f"{file.path}: context {name!r} needs endpoints or discovery-srv")
-    file.warn_of_exposed_secrets(warn)
+    if file.exposure:
+        warn(file.exposure)
     ignored = [variable for variable in CONNECTION_VARIABLES if environment.get(variable)]
     if environment.get("ETCDCTL_CONTEXT", "") not in ("", name):
         ignored.append("ETCDCTL_CONTEXT")
@@ -102,11 +103,14 @@ class ContextFile:
             settings["user"], _, settings["password"] = settings["user"].partition(":")
         return settings
 
-    def warn_of_exposed_secrets(self, warn: Callable[[str], None]) -> None:
+    @property
+    def exposure(self) -> str:
+        """The warning if other users can read a secret in the file; otherwise empty."""
         if sys.platform == "win32" or not self._mode & 0o044:  # On Windows, the mode does not tell who can read.
-            return
+            return ""
         if any(table.keys() & SECRET_KEYS or ":" in str(table.get("user")) for table in self.tables.values()):
-            warn(f"{self.path} has a password or token, and other users can read it; restrict it with chmod 600")
+            return f"{self.path} has a password or token, and other users can read it; restrict it with chmod 600"
+        return ""
 
 
 def _find_path(environment: Mapping[str, str]) -> str:

@@ -7,6 +7,7 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.duration import parse_nanoseconds
@@ -98,48 +99,35 @@ def make_options(
 ) -> Options:
     """Return the settings. The context fills what was not given; without one and without endpoints, the variables."""
     _check_ssl_context(ssl_context, has_files=bool(ca or cert or key or key_password))
-    asks_dns = bool(discovery_srv) or endpoints is None
-    settings: Mapping[str, str] = {}
-    if context is not None:
-        given = {"endpoints": endpoints is not None, "discovery-srv": discovery_srv, "user": user, "password": password}
-        settings = _read_context(context, {**given, "cacert": ca, "cert": cert}, environment)
-    elif endpoints is None and not discovery_srv:
-        settings = _read_variables(environment)
+    given = {"endpoints": endpoints is not None, "discovery-srv": discovery_srv, "user": user, "password": password}
+    settings = _read_settings(context, {**given, "cacert": ca, "cert": cert}, environment)
     endpoints = settings.get("endpoints", endpoints)
-    user, password = user or settings.get("user", ""), password or settings.get("password", "")
-    is_insecure = needs_tls = False
-    if ssl_context is None:
-        ca = ca or settings.get("cacert", "")
-        cert, key = cert or settings.get("cert", ""), key or settings.get("key", "")
-        is_insecure = settings.get("insecure-skip-tls-verify") in TRUE_TEXTS
-        needs_tls = bool(ca or cert) or is_insecure or settings.get("insecure-transport") == "false"
+    name, secret = _credentials(user or settings.get("user", ""), password or settings.get("password", ""))
+    tls = settings if ssl_context is None else {}
+    ca, cert, key = ca or tls.get("cacert", ""), cert or tls.get("cert", ""), key or tls.get("key", "")
+    is_insecure = tls.get("insecure-skip-tls-verify") in TRUE_TEXTS
+    has_tls = bool(ca or cert or ssl_context) or is_insecure or tls.get("insecure-transport") == "false"
     if timeout is Default.AUTO:
         timeout = parse_nanoseconds(settings.get("command-timeout", f"{TIMEOUT_SECONDS_DEFAULT}s")) / 1e9
-    discovery_srv = discovery_srv or settings.get("discovery-srv", "")
-    discovery_srv_name = discovery_srv_name or settings.get("discovery-srv-name", "")
+    domain = discovery_srv or settings.get("discovery-srv", "")
+    service_name = discovery_srv_name or settings.get("discovery-srv-name", "")
     if insecure_discovery is Default.AUTO and "insecure-discovery" in settings:
         insecure_discovery = settings["insecure-discovery"] == "true"
-    name, secret = _credentials(user, password)
-    if discovery_srv and asks_dns:
-        expects_tls = insecure_discovery is Default.AUTO and bool(needs_tls or ssl_context)
-        refusal = "" if insecure_discovery else "insecure_discovery is False"
-        if expects_tls and secret:
-            refusal = "the password would be sent unencrypted; insecure_discovery=True allows that"
-        endpoints = _discover(discovery_srv, discovery_srv_name, endpoints, timeout, refusal, warns=expects_tls)
-    elif discovery_srv_name and not discovery_srv:
+    if service_name and not domain:
         raise ValueError("discovery_srv_name needs discovery_srv")
-    server_name = "" if insecure_discovery else discovery_srv
-    if endpoints is None:
-        endpoints = ENDPOINT_DEFAULT
-    if isinstance(endpoints, str):
-        endpoints = [endpoint.strip() for endpoint in endpoints.split(",")]
-    if ssl_context is None and (needs_tls or server_name):
+    if discovery_srv or (domain and not given["endpoints"]):
+        expects_tls = insecure_discovery is Default.AUTO and has_tls
+        refusal = _explain_refusal(is_insecure=bool(insecure_discovery), hides_password=expects_tls and bool(secret))
+        endpoints = _discover(domain, service_name, endpoints, timeout, refusal, warns=expects_tls)
+    endpoints = _list_endpoints(endpoints)
+    server_name = "" if insecure_discovery else domain
+    if ssl_context is None and (has_tls or server_name):
         ssl_context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
-    if key and not cert and not all(Endpoint(each).uses_tls(ssl_context is not None) for each in endpoints if each):
+    if key and not cert and not all(Endpoint(each).uses_tls(ssl_context is not None) for each in endpoints):
         risk = ", so the password is sent unencrypted" if name and secret else ""
         warnings.warn(f"key is given without cert: it is ignored, and the connection has no TLS{risk}", stacklevel=3)
     return Options(
-        endpoints=tuple(endpoint for endpoint in endpoints if endpoint),
+        endpoints=endpoints,
         user=name,
         password=secret,
         ssl_context=ssl_context,
@@ -154,8 +142,15 @@ def make_options(
     )
 
 
-def _read_variables(environment: Mapping[str, str]) -> dict[str, str]:
-    """Return etcdctl's variables by the names of their flags."""
+def _read_settings(
+    context: str | None, arguments: Mapping[str, object], environment: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the context's settings, or the variables'. They and the caller's `arguments` are named as flags."""
+    given = [flag for flag, value in arguments.items() if value]
+    if context is not None:
+        return _read_context(context, given, environment)
+    if "endpoints" in given or "discovery-srv" in given:
+        return {}
     if environment.get("ETCDCTL_CONTEXT"):
         # Programs that set ETCDCTL_ENDPOINTS for themselves must not follow their user's shell to another cluster.
         warnings.warn("ETCDCTL_CONTEXT is ignored: pass context= to use a context", stacklevel=4)
@@ -163,19 +158,23 @@ def _read_variables(environment: Mapping[str, str]) -> dict[str, str]:
     return {flag: text for flag in flags if (text := environment.get("ETCDCTL_" + flag.upper().replace("-", "_")))}
 
 
-def _read_context(name: str, arguments: Mapping[str, object], environment: Mapping[str, str]) -> dict[str, str]:
-    """`arguments` are the caller's, by the names of etcdctl's flags."""
+def _read_context(name: str, given: list[str], environment: Mapping[str, str]) -> dict[str, str]:
     from etcdkit.client.contexts import read_context
 
     if not isinstance(name, str):
         raise TypeError(f"context must be a name, not {type(name).__name__}; an ssl.SSLContext goes into ssl_context")
-    notes: list[str] = []
-    settings = read_context(name, [flag for flag, value in arguments.items() if value], environment, notes.append)
+    settings = read_context(name, given, environment, partial(warnings.warn, stacklevel=6))
     if "auth-jwt-token" in settings:
         raise ValueError(f"context {name!r} has auth-jwt-token, which only etcdctl supports: pass user and password")
-    for note in notes:
-        warnings.warn(note, stacklevel=4)
     return settings
+
+
+def _list_endpoints(endpoints: str | Sequence[str] | None) -> tuple[str, ...]:
+    if endpoints is None:
+        return (ENDPOINT_DEFAULT,)
+    if isinstance(endpoints, str):
+        endpoints = [endpoint.strip() for endpoint in endpoints.split(",")]
+    return tuple(endpoint for endpoint in endpoints if endpoint)
 
 
 def _check_ssl_context(ssl_context: object, *, has_files: bool) -> None:
@@ -191,6 +190,13 @@ def _credentials(user: Text, password: Text) -> tuple[bytes, bytes]:
     if not secret:
         name, _, secret = name.partition(b":")
     return name, secret
+
+
+def _explain_refusal(*, is_insecure: bool, hides_password: bool) -> str:
+    """Return why discovered endpoints without TLS are ignored; empty if they are used."""
+    if hides_password:
+        return "the password would be sent unencrypted; insecure_discovery=True allows that"
+    return "" if is_insecure else "insecure_discovery is False"
 
 
 def _discover(

@@ -22,7 +22,7 @@ def write(tmp_path, monkeypatch):
     for name in [name for name in os.environ if name.startswith("ETCDCTL_")]:
         monkeypatch.delenv(name)
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
-    monkeypatch.setenv("HOME", str(tmp_path / "home"))
+    monkeypatch.setenv("HOME", str(tmp_path / "me"))
     path = tmp_path / "etcdkit/contexts.toml"
     path.parent.mkdir()
 
@@ -118,7 +118,7 @@ def test_paths_start_beside_the_file_even_if_it_is_a_link(write, tmp_path):
     assert read() == {
         "endpoints": f"unix://{path.parent}/a.sock,unixs:///b",
         "cacert": f"{path.parent}/ca.pem",
-        "cert": f"{tmp_path}/home/c",
+        "cert": f"{tmp_path}/me/c",
         "key": "/k",
     }
 
@@ -128,7 +128,7 @@ def test_the_working_directory_chooses_no_file(write, tmp_path, monkeypatch, fol
     write(PROD)
     monkeypatch.chdir(tmp_path)
 
-    with pytest.raises(ValueError, match=f"{tmp_path}/home/.config/etcdkit/contexts.toml: no such file"):
+    with pytest.raises(ValueError, match=f"{tmp_path}/me/.config/etcdkit/contexts.toml: no such file"):
         ContextFile({"XDG_CONFIG_HOME": folder})
 
 

@@ -24,7 +24,8 @@ def run_list(session: Session) -> None:
         listed = [_describe(name, file.settings(name)) for name in file.tables]
     except ValueError as error:
         raise Exit(BAD_ARGS, str(error)) from None
-    file.warn_of_exposed_secrets(session.warn)
+    if file.exposure:
+        session.warn(file.exposure)
     rows = [[safe_text(text) for text in each.values()] for each in listed]
     if session.format == "json":
         print(json.dumps(listed, separators=(",", ":")))
