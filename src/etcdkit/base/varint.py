@@ -31,8 +31,11 @@ def encode_varint(value: int) -> bytes:
     return encoded + LAST_GROUPS[value]
 
 
-def decode_varint(data: bytes, position: int) -> tuple[int, int]:
-    """Return (value, position after it). Raise ValueError if `data` ends early or the number exceeds 64 bits."""
+def decode_varint(data: bytes, position: int, *, may_overflow: bool = False) -> tuple[int, int]:
+    """Return (value, position after it). Raise ValueError if `data` ends early or the number exceeds 64 bits.
+
+    `may_overflow`: ignore the excess bits of the tenth byte, as upstream's parsers do.
+    """
     value = shift = 0
     while True:
         if position >= len(data):
@@ -46,5 +49,7 @@ def decode_varint(data: bytes, position: int) -> tuple[int, int]:
         if shift > 63:
             raise ValueError("varint is longer than ten bytes")
     if value >> 64:
-        raise ValueError("varint passes 64 bits")
+        if not may_overflow:
+            raise ValueError("varint passes 64 bits")
+        value &= 0xFFFF_FFFF_FFFF_FFFF
     return value, position

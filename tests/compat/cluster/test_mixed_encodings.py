@@ -100,6 +100,48 @@ def test_an_empty_range_end_in_a_nested_deletion_means_one_key(tmp_path):
         assert [kv.key for kv in left.kvs] == [b"b"]
 
 
+# Unknown fields that upstream 3.5 and 3.6 copy into their log, and the protobuf library refuses.
+ODD_FIELDS = {
+    "a tag of six bytes": "f88080808000 01",
+    "a field number of 61 bits": "f8808080808080808001 01",
+    "a tag above 64 bits": "f880808080808080807e 01",
+    "a size above 64 bits": "7a 8180808080808080807e ff",
+    "a value above 64 bits": "78 ffffffffffffffffff7f",
+    "a group that ends with another number": "7b 0801 74",
+    "field 0 in a group": "7b 0001 7c",
+    "deep groups": "7b" * 300 + "7c" * 300,
+}
+
+
+def place_everywhere(name, odd):
+    """Give (method, request) with `odd` at each level of a request. Each puts a key of its own."""
+
+    def put(place):
+        return field(1, f"{name} in {place}".encode())
+
+    def txn(operation):
+        return field(2, operation)
+
+    yield "KV/Put", put("a put") + odd
+    yield "KV/Txn", txn(field(2, put("a transaction's put") + odd))
+    yield "KV/Txn", txn(field(4, txn(field(2, put("a nested put") + odd))))
+    yield "KV/Txn", txn(field(4, txn(field(2, put("a nested operation")) + odd)))
+    yield "KV/Txn", txn(field(4, txn(field(2, put("a nested transaction"))) + odd))
+
+
+def test_our_member_applies_all_unknown_fields_that_upstream_proposes(tmp_path):
+    requests = [each for name, odd in ODD_FIELDS.items() for each in place_everywhere(name, bytes.fromhex(odd))]
+    with start_pair(tmp_path, "3.5.36") as (ours, real):
+        with Client(real.endpoint) as client:
+            for method, message in requests:
+                assert client.status(method, message) == (0, ""), message
+
+        with Client(ours.endpoint) as witness:
+            found = witness.call("KV/Range", pb.RangeRequest(key=b"\0", range_end=b"\0"), pb.RangeResponse)
+        assert found.count == len(requests)
+        wait_agreed([ours, real])
+
+
 def test_text_that_would_end_a_member_of_3_7_is_refused(tmp_path):
     bad = b"\xff"
     requests = [

@@ -18,6 +18,7 @@ from google.protobuf.unknown_fields import UnknownFieldSet
 
 from etcdkit.base.errors import INTERNAL, EtcdError, TooManyOps
 from etcdkit.base.varint import decode_varint, encode_varint
+from etcdkit.pb.logged import parse_logged, skip_value
 from etcdkit.pb.rpc_pb2 import Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest
 from etcdkit.state.mvcc.answer import SLICE_KVS, Steps, run_steps
 
@@ -231,8 +232,10 @@ def _read_op(data: bytes, start: int, stop: int, fields_max: int, is_new: bool) 
 
 def _parse(kind: Any, data: bytes, is_new: bool) -> Any:
     """In a client's request, refuse a field of the wrong type, as etcd 3.5 and 3.6 do."""
+    if not is_new:
+        return parse_logged(kind, data)
     message = kind.FromString(data)
-    unknown: Any = UnknownFieldSet(message) if is_new else ()
+    unknown: Any = UnknownFieldSet(message)
     if len(unknown) > EXTRA_FIELDS_MAX:
         raise TooManyOps
     for field in unknown:
@@ -252,12 +255,12 @@ def _fields(data: bytes, position: int, stop: int, fields_max: int, checked_max:
         fields_max -= 1
         if fields_max < 0:
             raise TooManyOps
-        tag, position = decode_varint(data, position)
+        tag, position = decode_varint(data, position, may_overflow=True)
         number, wire = tag >> 3, tag & 7
-        if not number:
+        if not number and not open_groups:
             raise ValueError("field number 0")
         if wire == 2:
-            size, position = decode_varint(data, position)
+            size, position = decode_varint(data, position, may_overflow=True)
             if size > stop - position:
                 raise ValueError(f"a field of {size} bytes where {stop - position} are left")
             if not open_groups:
@@ -270,16 +273,6 @@ def _fields(data: bytes, position: int, stop: int, fields_max: int, checked_max:
         elif wire == 4 and open_groups:
             open_groups -= 1
         else:
-            position = _skip(data, position, wire)
+            position = skip_value(data, position, wire)
     if position > stop or open_groups:
         raise ValueError("a field passes the end of its message")
-
-
-def _skip(data: bytes, position: int, wire: int) -> int:
-    if wire == 0:
-        return decode_varint(data, position)[1]
-    if wire == 1:
-        return position + 8
-    if wire == 5:
-        return position + 4
-    raise ValueError(f"unknown wire type {wire}")

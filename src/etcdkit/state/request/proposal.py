@@ -9,8 +9,7 @@ field 2, where InternalRaftRequest has an embedded message: so this fails or fin
 the v2 Request.
 
 If a request could be parsed when it was proposed, its entry must always be readable: an entry that cannot be decoded
-stops the member at every start. Parsers limit the nesting depth of a message (unknown groups count, too), and in an
-entry a request is one level deeper. So if the whole entry cannot be parsed, the request is parsed separately.
+stops the member at every start. So if the protobuf library refuses its unknown fields, it is parsed without them.
 
 Source: raft_internal.proto.
 """
@@ -19,12 +18,12 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from google.protobuf.message import DecodeError, Message
-from google.protobuf.message_factory import GetMessageClass
+from google.protobuf.message import DecodeError
 
 from etcdkit.base.invariant import InvariantError
-from etcdkit.base.varint import LAST_GROUPS, decode_varint, encode_low_groups, encode_varint
+from etcdkit.base.varint import LAST_GROUPS, encode_low_groups, encode_varint
 from etcdkit.pb import etcdserver_pb2, raft_internal_pb2
+from etcdkit.pb.logged import parse_logged
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
 
 # Kinds are field numbers of InternalRaftRequest.
@@ -160,14 +159,20 @@ def decode_entry_data(data: bytes) -> Proposal:
     try:
         internal = raft_internal_pb2.InternalRaftRequest.FromString(data)
     except DecodeError:
-        return _decode_apart(data) or _decode_v2(data)
+        proposal = _decode_v2(data)
+        if proposal is not None:
+            return proposal
+        internal = _parse_with_odd_fields(data)
     for field, value in internal.ListFields():
         if field.number == V2:
             return Proposal(V2, value.ID, value)
         if field.name in _KIND_BY_NAME:
             request_id = internal.header.ID or internal.ID
             return Proposal(_KIND_BY_NAME[field.name], request_id, value, _auth_info_of(internal.header))
-    return _decode_v2(data)
+    proposal = _decode_v2(data)
+    if proposal is None:
+        raise InvariantError(f"an entry of {len(data)} bytes holds no request that this version knows")
+    return proposal
 
 
 def _auth_info_of(header: Any) -> AuthInfo:
@@ -177,54 +182,16 @@ def _auth_info_of(header: Any) -> AuthInfo:
 _KIND_BY_NAME: Final = {name: number for number, name in _NAMES.items() if name not in ("header", "ID")}
 
 
-def _decode_apart(data: bytes) -> Proposal | None:
-    """Parse each message in an InternalRaftRequest separately; return None if `data` is something else."""
-    found: dict[int, Any] = {}
-    position = 0
-    try:
-        while position < len(data):
-            tag, position = decode_varint(data, position)
-            number = tag >> 3
-            value: Any = None
-            if tag & 7 == _VARINT:
-                value, position = decode_varint(data, position)
-            elif tag & 7 == _LENGTH_DELIMITED and number in _MESSAGE_CLASSES:
-                size, position = decode_varint(data, position)
-                if size > len(data) - position:
-                    return None
-                value = _MESSAGE_CLASSES[number].FromString(data[position : position + size])
-                position += size
-            else:
-                return None
-            found[number] = value
-    except (DecodeError, ValueError):
-        return None
-    header = found.pop(_HEADER, None)
-    request_id = found.pop(_ID, 0)
-    if not found or V2 in found:
-        return None
-    kind = min(found)
-    if header is None:
-        return Proposal(kind, request_id, found[kind])
-    return Proposal(kind, header.ID or request_id, found[kind], _auth_info_of(header))
-
-
-_ID: Final = 1
-_HEADER: Final = 100
-_VARINT: Final = 0
-_LENGTH_DELIMITED: Final = 2
-_MESSAGE_CLASSES: Final[dict[int, type[Message]]] = {
-    field.number: GetMessageClass(field.message_type)
-    for field in raft_internal_pb2.InternalRaftRequest.DESCRIPTOR.fields
-    if field.message_type is not None
-}
-
-
-def _decode_v2(data: bytes) -> Proposal:
+def _decode_v2(data: bytes) -> Proposal | None:
     try:
         request = etcdserver_pb2.Request.FromString(data)
+    except DecodeError:
+        return None
+    return Proposal(V2, request.ID, request) if request.Method else None
+
+
+def _parse_with_odd_fields(data: bytes) -> Any:
+    try:
+        return parse_logged(raft_internal_pb2.InternalRaftRequest, data)
     except DecodeError as error:
         raise InvariantError(f"an entry of {len(data)} bytes is no request: {error}") from error
-    if not request.Method:
-        raise InvariantError(f"an entry of {len(data)} bytes holds no request that this version knows")
-    return Proposal(V2, request.ID, request)

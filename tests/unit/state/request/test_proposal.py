@@ -136,7 +136,7 @@ def test_a_v2_request_inside_of_an_internal_one_is_read_too() -> None:
     assert (found.kind, found.request_id) == (kinds.V2, 77)
 
 
-@pytest.mark.parametrize("data", [b"\xff", b"\x08\x01"])
+@pytest.mark.parametrize("data", [b"\xff", b"\x08\x01", b"\x22\x03\x0a\x05k", b"\x22\x01\x7b", b"\x22\x02\x00\x01"])
 def test_what_is_no_request_stops_the_member(data: bytes) -> None:
     with pytest.raises(InvariantError, match=f"entry of {len(data)} bytes"):
         decode_entry_data(data)
