@@ -86,6 +86,7 @@ nav:
       - deploy/statefulset.md
       - deploy/discovery.md
       - deploy/proxies.md
+      - deploy/two-sites.md
       - deploy/security.md
       - deploy/tls.md
       - deploy/authentication.md

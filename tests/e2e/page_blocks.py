@@ -31,6 +31,7 @@ ELSEWHERE: Final = {
     "sh docs/deploy/helm.md": "deploy/test_chart.py",
     "sh docs/deploy/statefulset.md": "deploy/test_statefulset.py",
     "sh docs/deploy/systemd.md": "deploy/test_systemd.py",
+    "sh docs/deploy/two-sites.md": "e2e/manual/test_two_sites.py",
     "sh docs/reference/older-releases.md: From 0.5": "deploy/test_systemd.py",
     "sh docs/operate/backup.md: Off-site backups": "deploy/test_offsite.py",
 }
@@ -41,6 +42,7 @@ NOT_RUN: Final = {
     "podman build ": "needs a container engine; `make deploy-test` builds and runs the image with buildah",
     "   podman run --rm -v /var/lib": "the same; `make kubernetes` with --move-from exports and renames",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
+    "$ .venv/bin/python -m tests.e2e.clusters.small_third": "a measurement: needs the checkout, root and a minute",
     "$ make compare ": "needs the checkout, and runs for minutes; tests/compare runs a sample",
 }
 

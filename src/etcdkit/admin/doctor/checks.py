@@ -34,6 +34,8 @@ LEADER_CHANGES_HOURLY_MAX: Final = 3
 REPAIR_NOTICE_SECONDS: Final = 7 * 24 * 3600
 # etcd's own warning has the same limit.
 CLOCK_SECONDS_MAX: Final = 1.0
+# A learner with this name is meant to stay one (docs/deploy/two-sites.md). A name needs no flag, also with upstream.
+STANDBY_NAME: Final = "standby"
 
 # The name of the findings about checks that could not run. They cannot be skipped.
 NOT_CHECKED: Final = "not-checked"
@@ -177,7 +179,8 @@ def check_members(facts: ClusterFacts) -> Iterator[Finding]:
 
 def check_learners(facts: ClusterFacts) -> Iterator[Finding]:
     for each in facts.members:
-        if each.member.isLearner and each.has_leader and _lag(facts, each) <= LAG_ENTRIES_MAX:
+        is_future_voter = each.member.isLearner and each.member.name != STANDBY_NAME
+        if is_future_voter and each.has_leader and _lag(facts, each) <= LAG_ENTRIES_MAX:
             command = f"{facts.etcdctl()} member promote {format_id(each.member.ID)}"
             text = f"Learner {each.name} has caught up, and waits for its promotion."
             yield Finding(text, advice.after_quorum(facts, command))
