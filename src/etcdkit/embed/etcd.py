@@ -42,6 +42,7 @@ from etcdkit.embed.drain import drain
 from etcdkit.embed.first_election import shorten_first_election
 from etcdkit.embed.host_log import member_logger
 from etcdkit.embed.index_memory import measure_index
+from etcdkit.embed.initial_root import InitialRoot, load_password
 from etcdkit.embed.installation_watch import watch_installation
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.member_files import warn_of_other_members
@@ -56,7 +57,7 @@ from etcdkit.embed.settings.validate import check_server_settings
 from etcdkit.embed.startup_log import log_closed, log_listeners, log_serving, log_starting
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.traffic import checking_traffic
-from etcdkit.embed.v2_guard import warn_of_open_v2
+from etcdkit.embed.v2_guard import warn_of_hidden_v2, warn_of_open_v2
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.datadir.decide import refuse_missing_log
@@ -149,6 +150,7 @@ class Etcd:
             self._tracing = MemberTracing(config, log)
         if config.memory_mlock:
             lock_memory(log)
+        password = load_password(config, log) if config.initial_root_password_file else None
         server = self._server = await self._open_server(tls)
         tickets = TicketFile(config.member_path)
         give_up_ticket(tickets, server.cluster_id if config.auto_join or tickets.load().cluster_id else 0)
@@ -180,10 +182,13 @@ class Etcd:
             server.tasks.start(shorten_first_election(server))
         with services.starting():
             await self._listeners.listen_to_monitors()  # a liveness probe would kill a member that waits in silence
-            await server.publish(config.advertise_client_urls)
+            prepare = None if password is None else InitialRoot(server, password).run
+            await server.publish(config.advertise_client_urls, prepare)
+            services.admit_calls()
             if not server.recovered.is_new:
                 warn_of_other_members(config, server.membership.get_members(), log)
             warn_of_open_v2(server, config)
+            warn_of_hidden_v2(server, config)
             await self._self_repair.before_serving(server)
             await self._listeners.listen_to_clients()
         server.tasks.start(watch_installation(server.metrics, log))

@@ -58,6 +58,8 @@ class Services:
         self._bridges: list[HttpBridge] = []
         self._refusing: list[GrpcServer] = []
         api = self._api = build_grpc_api(server, config, GuardedScheduler(loop, server.raft_loop))
+        # Peer ports serve gRPC, too, and they open first.
+        api.interceptors.set_closed(is_closed=bool(config.initial_root_password_file))
         if tracing is not None:
             api.interceptors.put_first(tracing.interceptor.wrap)
             api.dispatcher.on_proposal = tracing.interceptor.note_proposal
@@ -211,6 +213,10 @@ class Services:
         self._api.health.is_starting = True
         yield
         self._api.health.is_starting = False
+
+    def admit_calls(self) -> None:
+        """--initial-root-password-file has done its work."""
+        self._api.interceptors.set_closed(is_closed=False)
 
     # -- shutdown; implements `drain.Drainable`
 

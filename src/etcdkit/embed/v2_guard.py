@@ -21,7 +21,20 @@ def warn_of_open_v2(server: Server, config: Config) -> None:
         )
 
 
+def warn_of_hidden_v2(server: Server, config: Config) -> None:
+    """Warn if only --initial-root-password-file keeps clients from their v2 keys. Call it after the replay."""
+    if _is_v2_possible(config) and not is_v2_served(config) and server.state.v2store.has_had_keys:
+        log_warn(
+            server.log,
+            "--initial-root-password-file turns off the v2 API, which has been used; set --enable-v2 to true or false",
+        )
+
+
 def is_v2_served(config: Config) -> bool:
+    return _is_v2_possible(config) and (config.is_enable_v2_given or not config.initial_root_password_file)
+
+
+def _is_v2_possible(config: Config) -> bool:
     return config.enable_v2 and config.v2_deprecation == V2_NOT_YET and config.behavior.has_v2_api
 
 

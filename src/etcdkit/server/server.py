@@ -23,6 +23,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from etcdkit.base.allowance import get_allowance
@@ -95,6 +96,9 @@ PURGE_SECONDS: Final = 30.0
 STOP_SECONDS_MAX: Final = 10.0
 # etcd's gRPC overhead on top of --max-request-bytes: the size at which a watch response is split into fragments.
 FRAGMENT_OVERHEAD_BYTES: Final = 512 * 1024
+
+# What must be done after the replay, and before the member is published.
+Preparation = Callable[[], Awaitable[None]]
 
 
 class Server:
@@ -403,9 +407,9 @@ class Server:
             )
             self.raft_loop.campaign_when_applied()
 
-    async def publish(self, client_urls: tuple[str, ...]) -> None:
+    async def publish(self, client_urls: tuple[str, ...], prepare: Preparation | None = None) -> None:
         """Publish this member in the cluster. Raise the error that ended the member, if it ends before that."""
-        publishing = self.environment.loop.create_task(self._publish_after_replay(client_urls))
+        publishing = self.environment.loop.create_task(self._publish_after_replay(client_urls, prepare))
         self.fatal.add_done_callback(lambda _: publishing.cancel())
         try:
             await publishing
@@ -415,8 +419,10 @@ class Server:
             raise
         self.cluster.start(self.tasks)
 
-    async def _publish_after_replay(self, client_urls: tuple[str, ...]) -> None:
+    async def _publish_after_replay(self, client_urls: tuple[str, ...], prepare: Preparation | None) -> None:
         await self.replay.wait_ended()
+        if prepare is not None:
+            await prepare()
         await self.cluster.publish(self.settings.name, client_urls)
 
     async def refuse_requests(self) -> None:

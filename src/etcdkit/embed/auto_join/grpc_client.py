@@ -5,10 +5,10 @@ from __future__ import annotations
 import logging
 from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager
-from pathlib import Path
 from typing import Final
 
 from etcdkit.base.errors import EtcdError, UserEmpty
+from etcdkit.base.password_file import read_password  # the chart imports it from here, where all images have it
 from etcdkit.base.urls import parse_url
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.settings.config import Config
@@ -19,7 +19,6 @@ from etcdkit.transport.tls import Credentials, TlsFilesError, TlsSettings
 
 # For a login and a read. A member that is down costs this time before the next one is asked.
 LIST_SECONDS_MAX: Final = 4.0
-BYTE_ORDER_MARK: Final = b"\xef\xbb\xbf"
 NO_PASSWORD_TEXT: Final = "this member has TLS settings, so it sends no password to an http URL; advertise an https URL"
 
 
@@ -91,12 +90,6 @@ class GrpcClusterClient:
                 if user != config.auto_join_user:
                     raise EtcdError(NO_PASSWORD_TEXT) from None
                 raise
-
-
-def read_password(path: str) -> bytes:
-    """Return the first line of a file, without what editors add. Raise OSError."""
-    with Path(path).open("rb") as file:
-        return file.readline(4096).removeprefix(BYTE_ORDER_MARK).rstrip(b"\r\n")
 
 
 def _decode(members: Iterable[rpc_pb2.Member]) -> tuple[Member, ...]:

@@ -8,8 +8,9 @@ import random
 from typing import Final
 
 from etcdkit.base.log import log_warn
+from etcdkit.base.password_file import read_password
 from etcdkit.embed.auto_join.former_cluster import describe_members
-from etcdkit.embed.auto_join.grpc_client import GrpcClusterClient, read_password
+from etcdkit.embed.auto_join.grpc_client import GrpcClusterClient
 from etcdkit.embed.auto_join.newcomer import DiskChanged, Newcomer
 from etcdkit.embed.auto_join.promotion import wait_promoted
 from etcdkit.embed.auto_join.tickets import TicketFile, TicketStore

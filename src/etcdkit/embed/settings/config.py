@@ -139,6 +139,7 @@ class Config(ServerSettings):
     host_whitelist: tuple[str, ...] = ("*",)
 
     # Auth
+    initial_root_password_file: str = ""
 
     # Profiling, monitoring, logging, tracing
     enable_pprof: bool = False

@@ -64,7 +64,9 @@ UNSUPPORTED: Final = (
     "advertisepeerurls", "advertiseclienturls", "hostwhitelist", "serverfeaturegate", "flagsexplicitlyset",
 )  # fmt: skip
 
-_OTHER_ACCESS_FLAGS: Final = ("enable-dashboard", "enable-v2", "enable-grpc-gateway", "audit-log")
+_OTHER_ACCESS_FLAGS: Final = (
+    "enable-dashboard", "enable-v2", "enable-grpc-gateway", "audit-log", "initial-root-password-file"
+)  # fmt: skip
 _SIMILAR_LIKENESS_MIN: Final = 0.8
 _SHORTENED_LIKENESS_MIN: Final = 0.6  # `ca-file` for `trusted-ca-file`
 _WORD_LIKENESS_MIN: Final = 0.75  # one wrong letter in four, but not `crt` for `crl`

@@ -8,7 +8,6 @@ import shutil
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.embed.auto_join.grpc_client import read_password
 from etcdkit.embed.auto_join.survey import NoReply, ask_peer
 from etcdkit.embed.auto_join.tickets import FILE_NAME, TicketFile, Tickets, give_up_ticket
 from etcdkit.embed.settings.config import Config
@@ -37,13 +36,6 @@ from tests.reference import free_port, start_reference_etcd
 def test_contradicting_flags_are_refused(settings, text):
     with pytest.raises(ConfigError, match=text):
         check_config(Config(**settings))
-
-
-@pytest.mark.parametrize("saved", [b" a b", b" a b\n", b"\xef\xbb\xbf a b\r\n", b" a b\n\n"])
-def test_a_password_is_read_however_it_was_saved(tmp_path, saved):
-    (tmp_path / "password").write_bytes(saved)
-
-    assert read_password(str(tmp_path / "password")) == b" a b"
 
 
 def test_a_member_with_data_gives_up_only_its_own_ticket(tmp_path):

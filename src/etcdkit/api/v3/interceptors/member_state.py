@@ -2,6 +2,7 @@
 
     voter with a leader    all methods; none of these interceptors in front of the handlers
     replaying its log      no method; only the peer port is open by then
+    closed                 the same, while a new cluster turns authentication on
     learner                only serializable ranges, Status, Top, and snapshots
     no leader              calls that require a leader (metadata `hasleader: true`) get an error
     authentication on      the user of each call is found first (`auth`)
@@ -58,10 +59,15 @@ class Interceptors:
         self._unguarded = {path: method.handler for path, method in methods.items()}
         self._guards = (False, False)  # for the member's state, for authentication
         self._is_shut = False
+        self._is_closed = False
 
     @property
-    def _is_replaying(self) -> bool:
-        return self._replay is not None and self._replay.is_running
+    def _is_starting(self) -> bool:
+        return self._is_closed or (self._replay is not None and self._replay.is_running)
+
+    def set_closed(self, *, is_closed: bool) -> None:
+        self._is_closed = is_closed
+        self.refresh()
 
     def put_first(self, wrap: Callable[[Handler], Handler]) -> None:
         """Install an interceptor before all others. Call it at most once."""
@@ -71,7 +77,7 @@ class Interceptors:
 
     def refresh(self) -> None:
         """Install or remove interceptors. Call it when the leader, this member's role or authentication may change."""
-        has_fault = self._is_replaying or self._raft.is_learner or not self._raft.leader_id
+        has_fault = self._is_starting or self._raft.is_learner or not self._raft.leader_id
         guards = has_fault, self._auth is not None and self._auth.is_needed
         if guards == self._guards or self._is_shut:
             return
@@ -104,7 +110,7 @@ class Interceptors:
         return lambda call: self._handle(path, handler, call)
 
     def _handle(self, path: bytes, handler: Handler, call: Call) -> None:
-        if self._is_replaying:
+        if self._is_starting:
             call.fail(self._not_capable_code, NotCapable.text)
         elif self._raft.is_learner and not _is_for_learners(path, call):
             call.fail(self._not_capable_code, NotSupportedForLearner.text)
@@ -114,7 +120,7 @@ class Interceptors:
             handler(call)
 
     def _open_stream(self, path: bytes, handler: Handler, call: Call) -> Any:
-        if self._is_replaying:
+        if self._is_starting:
             raise NotCapable(code=self._not_capable_code)
         if self._raft.is_learner and not _is_for_learners(path, call):
             raise NotSupportedForLearner(code=self._not_capable_code)

@@ -1,0 +1,25 @@
+"""Reads a password from a file. The chart's scripts use this, too, so a file has the same meaning everywhere."""
+
+from __future__ import annotations
+
+import codecs
+from pathlib import Path
+from typing import Final
+
+from etcdkit.base.text_encoding import detect_encoding
+
+# Far more than a password. The path may lead to a device without an end.
+FILE_BYTES_MAX: Final = 4096
+
+
+def read_password(path: str) -> bytes:
+    """Return the first line of a file, without what editors add. Spaces are part of the password. Raise OSError."""
+    with Path(path).open("rb") as file:
+        content = file.read(FILE_BYTES_MAX)
+    # A password may be any bytes except zero, so only a zero shows that the file is in UTF-16 or UTF-32.
+    if b"\0" in content:
+        try:
+            content = content.decode(detect_encoding(content)).encode()
+        except UnicodeDecodeError:
+            pass
+    return content.removeprefix(codecs.BOM_UTF8).partition(b"\n")[0].rstrip(b"\r")

@@ -1,0 +1,275 @@
+"""--initial-root-password-file on real members."""
+
+from __future__ import annotations
+
+import http.client
+import itertools
+import random
+import subprocess
+import threading
+import time
+from contextlib import closing, contextmanager, suppress
+from urllib.parse import urlsplit
+
+import pytest
+
+from etcdkit.base.errors import AuthFailed, EtcdError, NotCapable, UserEmpty
+from etcdkit.client.rpc import RpcClient, method
+from etcdkit.pb import rpc_pb2 as pb
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.patient_client import patient_client
+from tests.reference import clean_environment, free_port, read_page, reference_binary
+from tests.reference_cluster import RunningCluster, start_reference_cluster
+
+OURS = ours_binary("etcd")
+IN_USE = "has no effect, because the cluster has been in use; authentication is off"
+OTHER_PASSWORD = "root has another password"
+ROUNDS = 3
+
+
+def flags_for(folder, password):
+    (folder / password).write_text(f"{password}\n")
+    return [f"--initial-root-password-file={folder / password}", "--bcrypt-cost=4"]
+
+
+def plan_cluster(folder, *programs):
+    """Return a cluster that does not run yet. Each program is a binary and its flags."""
+    cluster = RunningCluster(folder, token="etcd-cluster", tls=None, password="", environment=None)
+    cluster.members = [cluster.new_member() for _ in programs]
+    for member, program in zip(cluster.members, programs, strict=True):
+        member.initial_cluster = cluster.list_peers()
+        member.binary, member.flags = program
+    return cluster
+
+
+def start_one(folder, flags):
+    return start_reference_cluster(folder, 1, binaries=[OURS], flags=flags)
+
+
+def read_as_root(member, password):
+    """Return all keys, or None if the password is wrong."""
+    with patient_client([member.client_url], user=b"root", password=password.encode()) as client:
+        with suppress(AuthFailed):
+            return [each.key for each in client.kv.get(b"\0", range_end=b"\0").kvs]
+    return None
+
+
+def is_open(member):
+    with patient_client([member.client_url]) as client, suppress(UserEmpty):
+        client.kv.get(b"key")
+        return True
+    return False
+
+
+def send_http(url, verb, path, body):
+    with closing(http.client.HTTPConnection(urlsplit(url).netloc, timeout=1)) as connection:
+        connection.request(verb, path, body, {"Content-Type": "application/x-www-form-urlencoded"})
+        return connection.getresponse().status
+
+
+@contextmanager
+def writing_anonymously(members):
+    """Yield the ways by which a write has succeeded, and whether each gRPC port has asked for a user."""
+    successes, refusals, is_over = [], set(), threading.Event()
+
+    def write_by_grpc(url):
+        while not is_over.wait(0.005):
+            try:
+                with RpcClient([url], dial_timeout=1, command_timeout=1) as client:
+                    client.kv.put(b"anonymous", b"")
+                successes.append(url)
+            except UserEmpty:
+                refusals.add(url)
+                is_over.wait(0.05)
+            except EtcdError:
+                pass
+
+    def write_by_http():
+        for member in itertools.takewhile(lambda _: not is_over.wait(0.01), itertools.cycle(members)):
+            for request in (("POST", "/v3/kv/put", '{"key": "YQ=="}'), ("PUT", "/v2/keys/a", "value=1")):
+                with suppress(OSError, http.client.HTTPException):
+                    if send_http(member.client_url, *request) < 400:
+                        successes.append(request)
+
+    urls = [url for member in members for url in (member.client_url, member.peer_url)]
+    threads = [threading.Thread(target=write_by_grpc, args=[url]) for url in urls]
+    threads.append(threading.Thread(target=write_by_http))
+    for thread in threads:
+        thread.start()
+    try:
+        yield successes, lambda: refusals == set(urls)
+    finally:
+        is_over.set()
+        for thread in threads:
+            thread.join()
+
+
+@pytest.mark.parametrize("more_flags", [[], ["--auto-join"]], ids=["static", "auto-join"])
+def test_no_anonymous_write_succeeds_while_new_members_are_killed(tmp_path, more_flags):
+    rng, passwords = random.Random(1), ["first", "second", "third"]
+    programs = [(OURS, [*flags_for(tmp_path, password), *more_flags]) for password in passwords]
+
+    def count_leaders():
+        return sum(member.count("became leader at term") for member in members)
+
+    with plan_cluster(tmp_path, *programs) as cluster, writing_anonymously(members := cluster.members) as writer:
+        successes, is_refused_everywhere = writer
+        for member in rng.sample(members, 3):
+            member.start(wait=False)
+        for leaders in range(ROUNDS):
+            # The entries follow an election within milliseconds. Each round of kills causes the next one.
+            wait_until(lambda: count_leaders() > leaders, "an election", pause_seconds=0.002)  # noqa: B023
+            time.sleep(rng.uniform(0, 0.06))
+            last = max(members, key=lambda member: member.count("became leader at term"))
+            victims = members if leaders else [last, rng.choice([each for each in members if each is not last])]
+            for victim in victims:
+                victim.kill()
+            for victim in rng.sample(victims, len(victims)):
+                victim.start(wait=False)
+        cluster.wait_until_healthy()
+        wait_until(is_refused_everywhere, "a refusal at each port")
+
+        found = [wait_until(lambda: [read_as_root(members[0], each)], ignoring=EtcdError)[0] for each in passwords]  # noqa: B023
+
+    assert successes == []
+    assert sorted(found, key=str) == [None, None, []]
+    assert [member.count(OTHER_PASSWORD) > 0 for member in members] == [keys is None for keys in found]
+
+
+def test_a_member_that_waits_answers_only_monitors(tmp_path):
+    metrics = f"http://127.0.0.1:{free_port()}"
+    flags = [*flags_for(tmp_path, "secret"), f"--listen-metrics-urls={metrics}"]
+    with plan_cluster(tmp_path, (OURS, flags), (OURS, [])) as cluster:
+        member = cluster.members[0]
+        member.start(wait=False)
+        wait_until(lambda: read_page(f"{metrics}/livez", timeout=PATIENCE_SECONDS)[0] == 200, ignoring=OSError)
+        wait_until(lambda: member.count("added member") == 2)
+
+        assert read_page(f"{metrics}/metrics", timeout=PATIENCE_SECONDS)[0] == 200
+        assert read_page(f"{metrics}/readyz", timeout=PATIENCE_SECONDS)[0] == 503
+        with pytest.raises(TimeoutError):
+            read_page(f"{member.client_url}/version", timeout=0.5)
+        with patient_client([member.peer_url]) as client, pytest.raises(EtcdError, match=NotCapable.text):
+            client.call(method.USER_ADD, pb.AuthUserAddRequest(name=b"root", password=b"mine"))
+        member.kill()
+
+
+def test_a_member_takes_over_from_an_upstream_leader(tmp_path):
+    with plan_cluster(tmp_path, (None, []), (None, []), (OURS, flags_for(tmp_path, "secret"))) as cluster:
+        *upstream, ours = cluster.members
+        for member in upstream:
+            member.start(wait=False)
+        wait_until(lambda: all(member.count("ready to serve client requests") for member in upstream))
+
+        ours.start()
+
+        for member in cluster.members:
+            assert wait_until(lambda: [read_as_root(member, "secret")], ignoring=EtcdError) == [[]]  # noqa: B023
+            assert not is_open(member)
+
+
+def test_later_changes_of_an_operator_stay(tmp_path):
+    with start_one(tmp_path, flags_for(tmp_path, "secret")) as cluster:
+        (member,) = cluster.members
+        cluster.password = "secret"
+        assert send_http(member.client_url, "GET", "/v2/keys", "") == 404
+        assert "Role root" in cluster.ctl("user", "get", "root", "--detail")
+
+        member.restart(flags=[*flags_for(tmp_path, "other"), "--enable-v2"])
+        assert member.count(OTHER_PASSWORD) == 1
+        assert read_page(f"{member.client_url}/v2/keys", timeout=PATIENCE_SECONDS)[0] == 200
+
+        with cluster.client() as client:
+            client.call(method.USER_CHANGE_PASSWORD, pb.AuthUserChangePasswordRequest(name=b"root", password=b"new"))
+        member.restart()
+        assert read_as_root(member, "new") == []
+        assert member.count(OTHER_PASSWORD) == 1
+
+        cluster.password = "new"
+        cluster.ctl("auth", "disable")
+        (tmp_path / "other").unlink()
+        member.restart()
+        assert is_open(member)
+        assert member.count(IN_USE) == 1
+
+
+def test_a_cluster_that_has_served_stays_open_even_without_keys(tmp_path):
+    flags = flags_for(tmp_path, "secret")
+    with start_one(tmp_path, []) as cluster:
+        cluster.members[0].restart(flags=flags)
+        cluster.add_member(binary=OURS, flags=flags)
+
+        assert [(is_open(member), member.count(IN_USE)) for member in cluster.members] == [(True, 1)] * 2
+
+
+def test_a_cluster_with_v2_keys_is_told_how_to_keep_them(tmp_path):
+    with start_one(tmp_path, []) as cluster:
+        (member,) = cluster.members
+        wait_until(lambda: send_http(member.client_url, "PUT", "/v2/keys/a", "value=1") < 400, ignoring=OSError)
+
+        member.restart(flags=flags_for(tmp_path, "secret"))
+
+        assert member.count("turns off the v2 API, which has been used") == 1
+
+
+@pytest.mark.parametrize(
+    ("has_flag", "commands", "stays_open"),
+    [
+        (False, [], False),  # such a store is that of a new cluster
+        (False, ["put key value", "del key"], True),
+        (False, ["lease grant 9000"], True),
+        (False, ["role add reader"], True),
+        (False, ["user add root:mine", "role add root", "user grant-role root root"], True),
+        (True, ["--user=root:secret auth disable"], True),
+    ],
+    ids=str,
+)
+def test_a_restored_cluster_is_not_changed(tmp_path, has_flag, commands, stays_open):
+    flags, backup = flags_for(tmp_path, "secret"), tmp_path / "backup.db"
+    with start_one(tmp_path, flags) if has_flag else start_reference_cluster(tmp_path, 1) as cluster:
+        (member,) = cluster.members
+        for command in [*commands, f"snapshot save {backup}"]:
+            cluster.ctl(*command.split())
+        member.stop()
+        member.data_dir = tmp_path / "restored"
+        identity = ["--name=m0", f"--initial-cluster={member.initial_cluster}"]
+        identity += [f"--initial-advertise-peer-urls={member.peer_url}", f"--data-dir={member.data_dir}"]
+        restore = [reference_binary("etcdutl"), "snapshot", "restore", backup, *identity]
+        subprocess.run(restore, env=clean_environment(), capture_output=True, check=True)
+
+        member.restart(binary=OURS, flags=flags)
+
+        assert (is_open(member), member.count(IN_USE)) == (stays_open, stays_open)
+
+
+@pytest.mark.parametrize(
+    ("content", "fault"),
+    [(b"\r\nsecret\n", "its first line is empty"), ("é".encode() * 37, "longer than 72 bytes"), (None, "No such file")],
+)
+def test_a_bad_password_stops_a_new_member_before_it_writes(tmp_path, content, fault):
+    if content is not None:
+        (tmp_path / "password").write_bytes(content)
+    with plan_cluster(tmp_path, (OURS, [f"--initial-root-password-file={tmp_path / 'password'}"])) as cluster:
+        (member,) = cluster.members
+        member.start(wait=False)
+
+        assert member.running.process.wait(PATIENCE_SECONDS) == 1
+        assert member.count(fault)
+        assert not (member.data_dir / "member/wal").exists()
+
+
+def test_a_password_that_is_lost_before_it_was_set_stops_the_member(tmp_path):
+    with plan_cluster(tmp_path, (OURS, flags_for(tmp_path, "secret")), (None, [])) as cluster:
+        member, other = cluster.members
+        member.start(wait=False)
+        wait_until(lambda: member.count("added member"))
+        member.kill()
+        (tmp_path / "secret").unlink()
+
+        other.start(wait=False)
+        member.start(wait=False)
+
+        assert member.running.process.wait(PATIENCE_SECONDS) == 1
+        assert not member.count("ready to serve client requests")
+        other.kill()
