@@ -27,6 +27,7 @@ from etcdkit.server.bootstrap.recover import Recovered, check_backend, commit_ap
 from etcdkit.server.bootstrap.voters import settle_voters
 from etcdkit.server.environment import Environment
 from etcdkit.server.requests.listener import ApiListener
+from etcdkit.server.server import Preparation
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.upkeep.compaction_policy import make_compactor
 from etcdkit.sim.backend import Database, Tables
@@ -77,6 +78,7 @@ class SimulatedProcess:
         self._rng = rng
         self.sync_factor = 1.0  # above 1: the disk is slow
         self.is_removed = self.is_stopping = False
+        self.prepare: Preparation | None = None  # may be set before `start`
         self._application: Application | None = None
         self.peers: VirtualPeers | None = None
         skew = context.settings.clock_skew
@@ -224,7 +226,7 @@ class SimulatedProcess:
         await server.start(listener)
         server.be_elected_soon()
         with suppress(Stopped):
-            await server.publish((f"http://member-{self.number}:2379",))
+            await server.publish((f"http://member-{self.number}:2379",), self.prepare)
 
     def _end(self, fatal: Any) -> None:
         if isinstance(fatal.result(), MemberRemoved):

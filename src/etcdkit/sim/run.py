@@ -22,6 +22,7 @@ from etcdkit.sim.clock import Schedule
 from etcdkit.sim.cluster import OperatorRequest, SimulatedCluster
 from etcdkit.sim.cues import Rare
 from etcdkit.sim.faults import NO_FAULTS, Faults
+from etcdkit.sim.initial_root import has_initial_root, run_initial_root
 from etcdkit.sim.nemesis import Nemesis
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import (
@@ -126,12 +127,15 @@ class Run:
         self.schedule = Schedule()
         self.trace = Trace(self.schedule)
         self._faults = faults
+        self._has_initial_root = settings is None and has_initial_root(seed)
         self.cluster: SimulatedCluster | None = None
 
     def find_fault(self) -> str:
         """Run to the end; return what is wrong, or an empty text."""
         try:
             self._run()
+            if self._has_initial_root:
+                self._run_initial_root()
         except Fault as fault:
             return str(fault)
         except Exception as error:  # any error of a member or a check is a fault
@@ -173,6 +177,14 @@ class Run:
             if isinstance(cluster, AutoJoinCluster) and self.settings.second_cluster:
                 self.trace.add(0, self.settings.second_cluster)
                 (add_neighbour if self.settings.second_cluster == NEIGHBOUR else found_again)(cluster, rng)
+
+    def _run_initial_root(self) -> None:
+        """Run a second cluster, with a time of its own. After a fault, its trace replaces that of the first."""
+        schedule, first = Schedule(), self.trace
+        self.trace = Trace(schedule)
+        run_initial_root(self.settings, self._rng, schedule, self.trace)
+        first.add(0, "new root", self.trace.digest())
+        self.trace = first
 
     def _choose_cluster(self) -> type[SimulatedCluster]:
         if self.settings.auto_join:
