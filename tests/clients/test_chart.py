@@ -16,15 +16,18 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcdkit.embed.auto_join.grpc_client import read_password
+from etcdkit.base.errors import UserEmpty
+from etcdkit.base.password_file import read_password
 from etcdkit.embed.settings.flags import parse_arguments
 from tests.certificates import Authority
 from tests.clients.helm import CHART, Refused, read_objects, render, run_helm
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.patient_client import patient_client
 from tests.reference import REPOSITORY, clean_environment, reference_binary, start_reference_etcd
 
 MANIFESTS = REPOSITORY / "contrib/kubernetes"
 PROGRAMS = Path(sys.executable).parent
+PATH = f"{PROGRAMS}:{os.defpath}"
 CLIENT = {"podSelector": {"matchLabels": {"app": "gateway"}}}
 EVERYTHING = {
     "image": {"name": "localhost:5000/etcdkit:1", "pullPolicy": "Always", "pullSecrets": ["registry"]},
@@ -175,7 +178,7 @@ def test_the_alerts_count_members_of_any_name_but_not_the_backup_pod():
     assert jobs == ["shop/store-etcd", "backup"]
 
 
-@pytest.mark.parametrize("secret", [b"secret", b"\xef\xbb\xbf a:\xc3\xa9 \r\nmore\r\n"])
+@pytest.mark.parametrize("secret", [b"secret", b"\xef\xbb\xbf a:\xc3\xa9 \r\nmore\r\n", "secret\r\n".encode("utf-16")])
 def test_the_backup_reads_the_password_as_a_joining_member_does(everything, tmp_path, secret):
     file = tmp_path / "password"
     file.write_bytes(secret)
@@ -186,7 +189,7 @@ def test_the_backup_reads_the_password_as_a_joining_member_does(everything, tmp_
         .partition("exec etcdctl")[0]
     )
 
-    user = subprocess.check_output(["sh", "-c", f"{login}printenv ETCDCTL_USER"])
+    user = subprocess.check_output(["sh", "-c", f"{login}printenv ETCDCTL_USER"], env={"PATH": PATH})
 
     assert user == b"root:%s\n" % read_password(str(file))
 
@@ -265,7 +268,7 @@ def test_the_startup_probe_succeeds_only_with_authentication_on(tmp_path, flags)
     settings = {"CACERT": authority.cert, "CERT": pair.cert, "KEY": pair.key}
     settings |= dict.fromkeys(("DIAL_TIMEOUT", "COMMAND_TIMEOUT"), f"{PATIENCE_SECONDS}s")
     environment = clean_environment({f"ETCDCTL_{name}": str(value) for name, value in settings.items()})
-    environment["PATH"] = f"{PROGRAMS}:{os.defpath}"
+    environment["PATH"] = PATH
     password = " -a b:$c'\"\\n"
 
     def succeeds(*command):
@@ -292,3 +295,29 @@ def test_the_startup_probe_succeeds_only_with_authentication_on(tmp_path, flags)
 
     environment |= {"ETCDCTL_DIAL_TIMEOUT": "10ms", "ETCDCTL_COMMAND_TIMEOUT": "10ms"}
     assert not probe(password)
+
+
+def find_etcd_variables(values):
+    (member,) = pod_of(render(values)["StatefulSet/etcd"])["containers"]
+    return {each["name"]: each["value"] for each in member["env"] if each["name"].startswith("ETCD_")}
+
+
+def test_a_new_release_has_authentication_on_before_the_probe_runs(tmp_path):
+    (tmp_path / "password").write_text("secret\n")
+    variables = find_etcd_variables({"passwordSecret": "root"})
+    environment = {name: value.replace("/secrets/root", str(tmp_path)) for name, value in variables.items()}
+
+    with start_reference_etcd(tmp_path, binary=PROGRAMS / "etcd", environment=environment) as member:
+        with patient_client([member.client_url]) as client, pytest.raises(UserEmpty):
+            client.kv.put(b"key", b"")
+        with patient_client([member.client_url], user=b"root", password=b"secret") as client:
+            client.kv.put(b"key", b"")
+
+
+def test_only_a_release_that_names_its_v2_setting_gets_the_initial_password():
+    def has_password(flags):
+        return bool(find_etcd_variables({"passwordSecret": "root", "flags": flags}))
+
+    assert [has_password({"enable-v2": value}) for value in (True, False, "", None)] == [True, True, False, False]
+    assert not has_password({"initial-root-password-file": "/secrets/root/password"})  # both would stop the start
+    assert not find_etcd_variables({})

@@ -1,6 +1,6 @@
 """Starts etcd with these arguments, unless that would hide data, revive an old cluster, or leave the cluster open."""
 
-# The image may be older or newer than this script, so it uses only the standard library and the programs.
+# The image may be older or newer than this script, so it uses only what each image has.
 import argparse
 import http.client
 import json
@@ -34,7 +34,9 @@ def refuse(text: str, chapter: str) -> NoReturn:
 
 
 def check_password(file: Path) -> None:
-    password = file.read_bytes().removeprefix(b"\xef\xbb\xbf").partition(b"\n")[0].rstrip(b"\r")
+    from etcdkit.embed.auto_join.grpc_client import read_password  # slow, and only a first start needs it
+
+    password = read_password(str(file))
     if not 0 < len(password) <= PASSWORD_BYTES_MAX:
         text = f"the password has {len(password)} bytes, but must have 1 to {PASSWORD_BYTES_MAX}"
         refuse(f"{text}. Correct the Secret", "Authentication")

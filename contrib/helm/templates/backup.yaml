@@ -28,7 +28,9 @@ spec:
             - |
               mkdir -p /tmp/metrics  # not on the archives' volume, which may be full or read-only
               {{- if .Values.passwordSecret }}
-              export ETCDCTL_USER="root:$(head -n 1 /secrets/root/password | tr -d '\r' | sed 's/^\xef\xbb\xbf//')"
+              password=$(python -c 'import sys; from etcdkit.embed.auto_join.grpc_client import read_password
+              sys.stdout.buffer.write(read_password(sys.argv[1]))' /secrets/root/password | tr -d '\r')
+              export ETCDCTL_USER="root:$password"
               {{- end }}
               exec etcdctl snapshot save --every={{ .Values.backup.every }} --keep={{ int .Values.backup.keep }} \
                 --metrics-file=/tmp/metrics/backup.txt /data/{{ $name }}

@@ -32,6 +32,11 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            {{- /* Older images ignore a variable, but not a flag. Without enable-v2, it would end a served v2 API. */}}
+            {{- $hasV2Flag := ne (get .Values.flags "enable-v2" | toString) "" }}
+            {{- if and .Values.passwordSecret $hasV2Flag (not (get .Values.flags "initial-root-password-file")) }}
+            - {name: ETCD_INITIAL_ROOT_PASSWORD_FILE, value: /secrets/root/password}
+            {{- end }}
             {{- if .Values.tlsSecret }}
             - {name: ETCDCTL_ENDPOINTS, value: "https://$(POD).{{ $name }}.$(NAMESPACE).svc:2379"}
             {{- include "etcdkit.etcdctlTls" . | nindent 12 }}
