@@ -21,11 +21,17 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import start_reference_cluster
 from tests.unit.transport import wire
+from tests.unit.transport.pair import IS_SERVER_ON_H2
 
 REPEATS = 30
 LEASE = 7
 # The Raft log keeps entries, and bounded caches keep tuples.
 KEPT = {"Entry", "tuple"}
+if IS_SERVER_ON_H2:
+    # An empty connection of h2, for which such a member collects often.
+    KEPT |= {"ServerConnection", "H2Configuration", "H2ConnectionStateMachine", "DummyLogger", "FrameBuffer"}
+    KEPT |= {"Settings", "SizeLimitDict", "WindowManager", "Encoder", "HuffmanEncoder", "Decoder", "HeaderTable"}
+    KEPT |= {"deque", "dict", "list", "method"}
 VALUE = base64.b64encode(bytes(20_000))
 UPGRADE = (
     b"Connection: Upgrade\r\nUpgrade: websocket\r\n"

@@ -2,6 +2,7 @@
 
 import random
 import struct
+import tracemalloc
 
 import pytest
 from h2.exceptions import ProtocolError
@@ -49,6 +50,22 @@ def test_closed_streams_and_texts_of_statuses_are_forgotten(connection):
         connection.send_headers(stream_id, [(b":status", b"200"), (b"grpc-message", b"%d" % stream_id)], True)
 
     assert len(connection.streams) < 40 and not connection.encoder.header_table.dynamic_entries
+
+
+def test_a_released_connection_keeps_nothing_that_its_client_sent(connection):
+    tracemalloc.start()
+    try:
+        for stream_id in range(1, 200, 2):
+            connection.receive_frame(wire.headers(stream_id))
+        connection.receive_frame(wire.frame(wire.HEADERS, 0, 201, bytes(16000)))
+        connection.feed(bytes(100_000))
+
+        connection.release()
+
+        kept = tracemalloc.take_snapshot().traces
+    finally:
+        tracemalloc.stop()
+    assert not connection.streams and max(trace.size for trace in kept) < 4096
 
 
 def test_damaged_frames_raise_nothing_and_leave_no_memory_counted():

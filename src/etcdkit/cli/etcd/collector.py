@@ -5,7 +5,8 @@ takes 100 ms per million keys, so they are frozen. The young generation consists
 streams; its collection blocks the event loop for about a microsecond per object.
 
 The collector counts objects, not bytes, so a reference cycle can keep a large request for days. Calls and connections
-must break their cycles when they end: tests/e2e/limits/test_garbage.py checks that.
+must break their cycles when they end: tests/e2e/limits/test_garbage.py checks that. The library h2 does not, so a
+member on h2 collects often.
 
 The settings apply to the whole process, so the command makes them, not the library, which other programs may embed.
 """
@@ -17,8 +18,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from etcdkit.transport.http2.choice import choose_implementation
+
 # A thousand writes in flight stay below the first one.
 THRESHOLDS: Final = (10_000, 250, 100)
+# Each closed connection leaves 43 objects with 15 KiB. A full collection is due after about 500 of them.
+THRESHOLDS_ON_H2: Final = (700, 10, 2)
 # A start makes about 100,000 objects and hardly any garbage: to look for it took a tenth of its time.
 START_THRESHOLD: Final = 200_000
 
@@ -40,4 +45,5 @@ def collect_rarely() -> None:
 def keep_started_objects() -> None:
     """Take what exists now out of all later collections, and collect less often."""
     gc.freeze()
-    gc.set_threshold(*THRESHOLDS)
+    thresholds = THRESHOLDS_ON_H2 if choose_implementation() == "h2" else THRESHOLDS
+    gc.set_threshold(*thresholds)

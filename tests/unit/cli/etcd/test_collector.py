@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 from tests.patience import PATIENCE_SECONDS
 
 SCRIPT = """
@@ -16,12 +18,15 @@ print(gc.get_freeze_count() > 10_000, gc.get_threshold())
 """
 
 
-def test_what_exists_after_the_start_is_never_walked_again() -> None:
+@pytest.mark.parametrize(("used", "thresholds"), [("nghttp2", (10000, 250, 100)), ("h2", (700, 10, 2))])
+def test_what_exists_after_the_start_is_never_walked_again(used, thresholds, monkeypatch) -> None:
+    monkeypatch.setenv("ETCDKIT_HTTP2", used)
+
     done = subprocess.run(
         [sys.executable, "-c", SCRIPT], capture_output=True, text=True, check=True, timeout=PATIENCE_SECONDS
     )
 
-    assert done.stdout == "True (10000, 250, 100)\n"
+    assert done.stdout == f"True {thresholds}\n"
 
 
 def test_the_imports_of_the_program_are_frozen_and_the_collector_runs_after_them() -> None:

@@ -85,10 +85,8 @@ class ServerConnection(Connection):
         self.queue(frames.build(frames.GOAWAY, last_stream_id.to_bytes(4) + error.to_bytes(4) + debug))
 
     def release(self) -> None:
-        """Free the memory now. h2's table of its own methods is a reference cycle, and a member collects rarely."""
-        self._input.clear()
-        self.streams.clear()
-        vars(self).pop("_frame_dispatch_table", None)
+        """Become an empty connection. h2's connection refers to itself, so the rest waits for the garbage collector."""
+        super().__init__(is_client=False, window_bytes=0)
 
     def feed(self, data: bytes) -> None:
         preface = data[: self._preface_left_bytes]

@@ -446,8 +446,10 @@ class ServerSession:
 
     def _stop(self) -> None:
         """Nothing more is read or sent. Free the calls now, and not when the client closes."""
+        if not self.alive:
+            return
         self.alive = False
-        self._closing_at = self._closing_at or monotonic()
+        self._closing_at = monotonic()
         for call in self.open_calls():
             self.end_call(call, CONNECTION_LOST)
         self.h2.release()
