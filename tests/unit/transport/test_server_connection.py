@@ -49,7 +49,19 @@ def test_closed_streams_and_texts_of_statuses_are_forgotten(connection):
         connection.receive_frame(wire.headers(stream_id, end=True))
         connection.send_headers(stream_id, [(b":status", b"200"), (b"grpc-message", b"%d" % stream_id)], True)
 
-    assert len(connection.streams) < 40 and not connection.encoder.header_table.dynamic_entries
+    assert len(connection.streams) < 40 and len(connection.encoder.header_table.dynamic_entries) < 100
+
+
+def test_sizes_of_the_header_table_do_not_pile_up_for_the_next_response(connection):
+    for size in (0, 4096) * 100:
+        connection.receive_frame(wire.frame(wire.SETTINGS, 0, 0, struct.pack(">HI", 1, size)))
+
+    assert connection.encoder.encode([(b":status", b"200")]) == b"\x20\x88"  # size 0, and the field
+
+
+def test_an_incomplete_setting_is_an_error(connection):
+    with pytest.raises(ProtocolError, match="incomplete setting"):
+        connection.receive_frame(wire.frame(wire.SETTINGS, 0, 0, bytes(7)))
 
 
 def test_a_released_connection_keeps_nothing_that_its_client_sent(connection):

@@ -10,11 +10,12 @@ Differences from h2, besides those of `pure.connection`
 from __future__ import annotations
 
 import re
+import struct
 from collections.abc import Iterable
 from typing import Any, Final
 
 from h2.events import Event
-from h2.exceptions import DenialOfServiceError, ProtocolError
+from h2.exceptions import DenialOfServiceError, FrameDataMissingError, ProtocolError
 from h2.settings import SettingCodes
 from hpack import Decoder, Encoder
 
@@ -23,10 +24,9 @@ from etcdkit.transport.http2.pure import frames
 from etcdkit.transport.http2.pure.connection import Connection
 
 PREFACE_BYTES: Final = 24
-SETTING_BYTES: Final = 6
+SETTING: Final = struct.Struct(">HI")
 # Closed streams that h2 may keep in any case, before it looks for them.
 UNTIDY_STREAMS_MAX: Final = 32
-_REPEATED_FIELDS: Final = {(b"content-type", b"application/grpc"), (b"grpc-status", b"0"), (b"grpc-message", b"")}
 # RFC 7541, 4.2: a header block begins with at most two updates of the table's size.
 _THREE_SIZE_UPDATES: Final = re.compile(rb"(?:[\x20-\x3e]|\x3f[\x80-\xff]*[\x00-\x7f]){3}")
 
@@ -41,9 +41,8 @@ class _RequestDecoder(Decoder):
 
 class _ResponseEncoder(Encoder):
     def encode(self, headers: Iterable[Any], huffman: bool = False) -> bytes:
-        """Index only the fields of a regular response. hpack's Huffman coding takes quadratic time."""
-        marked = [(name, value, (name, value) not in _REPEATED_FIELDS) for name, value in headers]
-        block: bytes = super().encode(marked, huffman)
+        """hpack's Huffman coding takes quadratic time."""
+        block: bytes = super().encode(headers, huffman)
         return block
 
 
@@ -77,7 +76,7 @@ class ServerConnection(Connection):
         return 0
 
     def send_settings(self, settings: dict[SettingCodes, int]) -> None:
-        payload = b"".join(code.to_bytes(2) + value.to_bytes(4) for code, value in settings.items())
+        payload = b"".join(SETTING.pack(code, value) for code, value in settings.items())
         self.queue(frames.build(frames.SETTINGS, payload))
 
     def send_goaway(self, last_stream_id: int, error: int, debug: bytes = b"") -> None:
@@ -105,13 +104,20 @@ class ServerConnection(Connection):
         return super().receive_frame(frame) if kind <= frames.CONTINUATION else []
 
     def _receive_settings(self, frame: bytes) -> list[Event]:
-        if len(frame) > frames.HEADER_BYTES + limits.SETTINGS_MAX * SETTING_BYTES:
+        if len(frame) > frames.HEADER_BYTES + limits.SETTINGS_MAX * SETTING.size:
             raise DenialOfServiceError("too many settings")
+        if (len(frame) - frames.HEADER_BYTES) % SETTING.size:
+            raise FrameDataMissingError("an incomplete setting")
         self.has_settings = True
-        events = super().receive_frame(frame)
-        for code in set(self.remote_settings) - set(SettingCodes):
-            del self.remote_settings[code]
-        return events
+        settings = SETTING.iter_unpack(frame[frames.HEADER_BYTES :])
+        payload = b"".join(SETTING.pack(code, value) for code, value in settings if self._is_needed(code, value))
+        return super().receive_frame(len(payload).to_bytes(3) + frame[3 : frames.HEADER_BYTES] + payload)
+
+    def _is_needed(self, code: int, value: int) -> bool:
+        """h2 would keep each unknown setting, and hpack each size of its table. We need not use a larger table."""
+        if code == SettingCodes.HEADER_TABLE_SIZE:
+            return bool(value < self.encoder.header_table_size)
+        return code in list(SettingCodes)
 
     def _check_header_block(self, frame: bytes) -> None:
         kind = frame[3]
