@@ -140,6 +140,8 @@ KEYS: Final = {
 }
 # Go's words for what the network did.
 NETWORK: Final = frozenset({"failed to get cluster response"})
+# Each start on h2 has this warning.
+ON_H2: Final = "HTTP/2 runs in pure Python"
 
 
 @pytest.mark.parametrize("case", REFUSALS)
@@ -205,7 +207,7 @@ def complaints(binary: Path, name: str, peer_url: str, flags: list[str], folder:
         check=False,
     )
     assert done.returncode == 1, done.stderr
-    entries = [json.loads(line) for line in done.stderr.splitlines()]
+    entries = [json.loads(line) for line in done.stderr.splitlines() if ON_H2 not in line]
     return [json.dumps(without_noise(entry)) for entry in entries if entry["level"] != "info"]
 
 
