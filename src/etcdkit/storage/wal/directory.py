@@ -16,13 +16,17 @@ from typing import Final
 
 from etcdkit.base import system
 from etcdkit.base.files import sync_name
+from etcdkit.base.invariant import StorageError
 from etcdkit.storage.file_system import lock_error
 from etcdkit.storage.wal import files
+from etcdkit.storage.wal.file_bytes import FileBytes, has_only_zeros
 from etcdkit.storage.wal.names import SegmentName
 
 FIRST_SEGMENT: Final = SegmentName(0, 0)
 # Preallocated files for the next segment; they hold no entries.
 SPARE_NAMES: Final = ("0.tmp", "1.tmp")
+# The head of a log is shorter than this. With the first entry, which adds a member, it is longer.
+HEAD_BYTES_MAX: Final = 128
 # Ties the log to its store: see server/datadir/store_id.py.
 MARK_NAME: Final = "store-id"
 # A new file system has this folder.
@@ -32,6 +36,7 @@ RECOVERED_NAME: Final = "lost+found"
 def create_directory(directory: str, head: bytes, segment_bytes: int) -> int:
     """Create a log of one segment atomically; return the segment's locked descriptor."""
     temporary, other_spare = SPARE_NAMES
+    _remove_unfinished(directory + ".tmp")
     with files.storage_errors(f"wal: cannot create {directory}"), ExitStack() as opened, ExitStack() as undo:
         with suppress(OSError):  # If an empty one can be replaced, it gets the member's owner and mode.
             os.rmdir(directory)
@@ -60,6 +65,23 @@ def create_directory(directory: str, head: bytes, segment_bytes: int) -> int:
             sync_name(directory)
         undo.pop_all()
     return fd
+
+
+def _remove_unfinished(directory: str) -> None:
+    """Upstream and etcdkit up to 1.0.1 make a new log in this folder, and leave it there if they are killed.
+
+    One with entries stays: it may be a log that an operator has moved.
+    """
+    name = FIRST_SEGMENT.file_name()
+    with suppress(OSError, StorageError), ExitStack() as opened:
+        if os.listdir(directory) != [name]:
+            os.rmdir(directory)  # only if it is empty
+            return
+        path = os.path.join(directory, name)
+        fd = files.open_locked(path, os.O_RDWR)
+        opened.callback(os.close, fd)
+        if has_only_zeros(FileBytes(path), HEAD_BYTES_MAX):
+            remove_segment(directory, name, fd)
 
 
 def _lock(fd: int, directory: str) -> None:
