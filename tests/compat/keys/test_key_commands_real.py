@@ -29,9 +29,11 @@ def test_ls(client, ctl):
     assert json.loads(ctl("ls", "-w=json").out) == {"entries": entries, "revision": revision}
 
 
-def test_only_folders_end_with_the_separator(client, ctl):
+def test_a_key_that_looks_like_a_folder_keeps_its_name_and_gets_a_note(client, ctl):
     fill(client, dict.fromkeys([b"/a/", b"/a//", b"/a/b/"], b""))
-    assert ctl("ls", "/a/").out.split() == ["/a\\x2f", "/a/\\x2f", "/a/b/"]
+    out, err = ctl("ls", "/a/")
+    assert out.split() == ["/a/", "/a//", "/a/b/"]
+    assert [line.partition(" is a key")[0] for line in err.splitlines()] == ["Note: /a/", "Note: /a//"]
 
 
 @pytest.mark.parametrize("command", ["ls", "export"])

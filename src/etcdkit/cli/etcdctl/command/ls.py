@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 
-from etcdkit.base.go_text import hex_bytes, to_bytes
+from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl import bulk
 from etcdkit.cli.etcdctl.session import Session
@@ -29,10 +29,10 @@ def run(session: Session) -> None:
 
 
 def _show_entry(session: Session, entry: ListedName, separator: bytes) -> bytes:
-    """Only a folder ends with the separator. Otherwise a script that descends would list the key `/a/` for ever."""
-    if entry.is_folder or not entry.name.endswith(separator):
-        return bulk.show_bytes(session, entry.name)
-    return bulk.show_bytes(session, entry.name.removesuffix(separator)) + hex_bytes(separator)
+    shown = bulk.show_bytes(session, entry.name)
+    if not entry.is_folder and entry.name.endswith(separator):  # A script that descends would list it for ever.
+        session.print_error(f"Note: {shown.decode()} is a key, not a folder; -w json tells them apart.\n")
+    return shown
 
 
 def _json_entry(entry: ListedName) -> bytes:
