@@ -121,10 +121,12 @@ def test_a_metrics_file_elsewhere_shows_a_restart_and_a_lost_folder(cluster, tmp
     folder, elsewhere = tmp_path / "archives", f"--metrics-file={tmp_path / METRICS_NAME}"
     with service(cluster, folder, "--every=1h"):
         wait_for_health(folder, 1)
+    (tmp_path / "another.prom").write_text("etcd_backup_last_attempt_successful 1\n")
+    labelled = tmp_path / "etcd_backup.labelled.prom"
     with service(cluster, folder, "--every=2h", elsewhere):
         wait_for_health(tmp_path, 1)
     assert (metrics(tmp_path)["archives"], metrics(tmp_path)["period_seconds"]) == (1, 7200)
-    assert f'etcd_backup_archives{{directory="{folder}"}} 1' in (tmp_path / METRICS_NAME).read_text()
+    assert f'etcd_backup_archives{{directory="{folder}"}} 1' in labelled.read_text()
 
     folder.rename(tmp_path / "aside")
     with service(cluster, folder, elsewhere) as once:
@@ -133,7 +135,7 @@ def test_a_metrics_file_elsewhere_shows_a_restart_and_a_lost_folder(cluster, tmp
     (tmp_path / "file").touch()
     with service(cluster, tmp_path / "file/archives", elsewhere) as once:
         assert once.wait() == 6 and metrics(tmp_path)["last_attempt_successful"] == 0
-    assert f'{{directory="{tmp_path}/file/archives"}}' in (tmp_path / METRICS_NAME).read_text()
+    assert f'{{directory="{tmp_path}/file/archives"}}' in labelled.read_text()
 
 
 def test_a_name_from_the_future_is_reported_and_delays_no_backup(cluster, tmp_path):

@@ -20,30 +20,13 @@ from etcdkit.admin.backup.folder import replace_text
 
 # The collector runs as another user, and the file has no secrets.
 METRICS_MODE: Final = 0o644
-# The collector reads only such files.
+# The collector reads only such files, in the order of their names.
 COLLECTED_SUFFIX: Final = ".prom"
-
-
-def format_labels(folder: Path, metrics_file: str) -> str:
-    """Return what tells the series of this backup from those of another one: the collector drops equal series.
-
-    Only a --metrics-file can share the collector's directory with another backup's. All other files stay without
-    labels, because the probes of released charts search them for a line.
-    """
-    if not metrics_file.endswith(COLLECTED_SUFFIX):
-        return ""
-    # Quoted as in a URL, because the collector rejects a whole file for one stray quote or byte.
-    return f'{{directory="{quote(os.fsencode(os.path.abspath(folder)))}"}}'
+COPY_SUFFIX: Final = ".labelled.prom"
 
 
 def format_metrics(
-    histories: Sequence[History],
-    *,
-    now: float,
-    seconds: float,
-    is_successful: bool,
-    period_seconds: float,
-    labels: str = "",
+    histories: Sequence[History], *, now: float, seconds: float, is_successful: bool, period_seconds: float
 ) -> str:
     """Return the file's text after an attempt to make an archive, which has taken `seconds`."""
     archives = [archive for history in histories for archive in history.archives]
@@ -65,9 +48,33 @@ def format_metrics(
             ("history", "Number of the newest timeline; a restored cluster starts a new one.", histories[-1].number),
         ]
     return "".join(
-        f"# HELP etcd_backup_{name} {text}\n# TYPE etcd_backup_{name} gauge\netcd_backup_{name}{labels} {value}\n"
+        f"# HELP etcd_backup_{name} {text}\n# TYPE etcd_backup_{name} gauge\netcd_backup_{name} {value}\n"
         for name, text, value in rows
     )
+
+
+def publish_metrics(path: Path, text: str, folder: Path) -> None:
+    """Write the file of the backup in `folder`. Raise OSError.
+
+    Of equal series, the collector shows only the first. So a file that another backup's hides gets a copy with a label.
+    The file itself has no labels, because scripts and the probes of released charts search it for a line.
+    """
+    try:
+        write_metrics(path, text)
+    finally:  # An old copy may tell of an old success.
+        if path.suffix == COLLECTED_SUFFIX:
+            _update_copy(path, text, folder)
+
+
+def _update_copy(path: Path, text: str, folder: Path) -> None:
+    copy = path.with_suffix(COPY_SUFFIX)
+    earlier = (other for other in path.parent.glob(f"*{COLLECTED_SUFFIX}") if other.name < path.name)
+    if any(read_count(other, "last_attempt_successful") is not None for other in earlier):
+        # Quoted as in a URL, because the collector rejects a whole file for one stray quote or byte.
+        label = f'{{directory="{quote(os.fsencode(os.path.abspath(folder)))}"}}'
+        write_metrics(copy, re.sub(r"(?m)^etcd_backup_\w+", lambda name: name[0] + label, text))
+    elif os.path.exists(copy):
+        copy.unlink()
 
 
 def write_metrics(path: Path, text: str) -> None:
@@ -104,7 +111,6 @@ def _find_own_output(path: Path) -> int | None:
 def read_count(path: Path, name: str) -> int | None:
     """Return a whole number from the file that an earlier run has left, if there is one."""
     with suppress(OSError):
-        line = rf"(?m)^etcd_backup_{name}(?:\{{.*\}})? (\d+)$"
-        if path.is_file() and (found := re.search(line, path.read_text("latin-1"))):
+        if path.is_file() and (found := re.search(rf"(?m)^etcd_backup_{name} (\d+)$", path.read_text("latin-1"))):
             return int(found[1])
     return None

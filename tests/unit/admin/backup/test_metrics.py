@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
+from urllib.parse import unquote_to_bytes
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
@@ -12,11 +13,11 @@ from prometheus_client.parser import text_string_to_metric_families
 from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
 from etcdkit.admin.backup.folder import replace_text
-from etcdkit.admin.backup.metrics import METRICS_MODE, format_labels, format_metrics, read_count, write_metrics
+from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics, publish_metrics, write_metrics
 
 
 def values_of(text: str) -> dict[str, float]:
-    return {name: float(value) for name, value in re.findall(r"(?m)^etcd_backup_(\w+)\S* (\S+)$", text)}
+    return {name: float(value) for name, value in re.findall(r"(?m)^etcd_backup_(\w+) (\S+)$", text)}
 
 
 def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> None:
@@ -40,24 +41,36 @@ def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> N
     assert len(re.findall(r"(?m)^# TYPE \w+ gauge$", text)) == 10
 
 
-def format_file(folder, metrics_file):
-    labels = format_labels(folder, metrics_file)
-    return format_metrics([], now=9.0, seconds=1.5, is_successful=True, period_seconds=60, labels=labels)
+TEXT = format_metrics([], now=9.0, seconds=1.5, is_successful=True, period_seconds=60)
 
 
-@pytest.mark.parametrize("name", ["events", 'a "b" \\ {c} 0\n', "\xe4\udcff"])
-def test_two_files_of_one_collector_have_no_series_in_common(tmp_path, name):
-    texts = [format_file(Path("/backups", folder), "/collector/x.prom") for folder in ("main", name)]
-
-    families = [family for text in texts for family in text_string_to_metric_families(text)]
-    assert len({(it.name, it.samples[0].labels["directory"]) for it in families}) == len(families) == 12
-    write_metrics(tmp_path / "x.prom", texts[1])
-    assert read_count(tmp_path / "x.prom", "last_attempt_successful") == 1
+def files_in(folder):
+    return {path.name: path.read_text() for path in folder.iterdir()}
 
 
-@pytest.mark.parametrize("metrics_file", ["", "/tmp/metrics/backup.txt"])
-def test_the_probes_of_released_charts_find_their_line(metrics_file):
-    assert re.search("(?m)^etcd_backup_last_attempt_successful 1", format_file(Path("/data/etcd"), metrics_file))
+@pytest.mark.parametrize("name", ["main", 'a "b" \\ {c} 0\n', "\xe4\udcff"])
+def test_a_file_that_another_backup_hides_gets_a_copy_with_a_label(tmp_path, name):
+    for _ in range(2):
+        publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups", name))
+        publish_metrics(tmp_path / "a.prom", TEXT, Path("/backups/events"))
+
+    files = files_in(tmp_path)
+    samples = [family.samples[0] for family in text_string_to_metric_families(files.pop("b.labelled.prom"))]
+    assert {each.name.removeprefix("etcd_backup_"): each.value for each in samples} == values_of(TEXT)
+    assert {unquote_to_bytes(each.labels["directory"]) for each in samples} == {os.fsencode(f"/backups/{name}")}
+    assert files == {"a.prom": TEXT, "b.prom": TEXT}, "scripts search these for a line"
+
+    (tmp_path / "a.prom").unlink()
+    publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups", name))
+    assert files_in(tmp_path) == {"b.prom": TEXT}
+
+
+def test_only_another_backup_in_a_collected_file_causes_a_copy(tmp_path):
+    (tmp_path / "apt.prom").write_text("apt_upgrades_pending 1\n")
+    names = ["backup.txt", "main.prom", "other.txt"]
+    for name in names:
+        publish_metrics(tmp_path / name, TEXT, Path("/backups", name))
+    assert sorted(files_in(tmp_path)) == ["apt.prom", *names]
 
 
 def test_the_file_is_replaced_as_a_whole(tmp_path: Path) -> None:
