@@ -18,6 +18,7 @@ from itertools import combinations
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
+from etcdkit.base.quorum_advice import OTHER_CLUSTER_IDS
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -58,7 +59,7 @@ def describe_split(readings: Sequence[LogReading]) -> str:
     for earlier, later in combinations(readings, 2):
         both = f"{earlier.endpoint} and {later.endpoint}"
         if earlier.cluster_id != later.cluster_id:
-            return f"{both} have different cluster IDs"
+            return f"{both} {OTHER_CLUSTER_IDS}"
         if earlier.member_id == later.member_id:
             if later.commit_index < earlier.commit_index + later.has_committed:
                 return f"{both} answer as one member, {format_id(later.member_id)}, but have separate logs"

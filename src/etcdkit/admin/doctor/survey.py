@@ -23,6 +23,7 @@ from etcdkit.admin.member_metrics import NoMetrics
 from etcdkit.base.certificate_expiry import find_first_expiry
 from etcdkit.base.errors import AuthFailed, EtcdError, PermissionDenied, UserEmpty
 from etcdkit.base.ids import format_id
+from etcdkit.base.quorum_advice import CHOOSE_CLUSTER
 from etcdkit.base.urls import is_unspecified
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
@@ -104,7 +105,7 @@ class Survey:
             return
         if len({found.header.cluster_id for found in lists.values()}) > 1:
             ids = ", ".join(f"{each}: {format_id(found.header.cluster_id)}" for each, found in lists.items())
-            raise ClusterRefused(f"the endpoints belong to different clusters ({ids})")
+            raise ClusterRefused(f"the endpoints belong to different clusters ({ids}). {CHOOSE_CLUSTER}")
         # A given endpoint is known to work from here; an advertised one may lie behind a firewall.
         facts.member_by_endpoint = {each: found.header.member_id for each, found in lists.items()}
         known = {member_id: each for each, member_id in facts.member_by_endpoint.items()}

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from etcdkit.base.quorum_advice import RECOVER_QUORUM
+from etcdkit.base.quorum_advice import CHOOSE_CLUSTER, OTHER_CLUSTER_IDS, RECOVER_QUORUM
 
 GOOD: Final = "good"
 WARN: Final = "warn"
@@ -80,6 +80,8 @@ def judge(
 
 def next_step(members: Sequence[Voice], *, has_committed: bool, split: str) -> str:
     """Return what to do about a split brain or a lost quorum; otherwise nothing."""
+    if split.endswith(OTHER_CLUSTER_IDS):
+        return CHOOSE_CLUSTER
     if split:
         return "Stop the clients. Then run `etcdctl doctor` with the same endpoints, and follow its advice."
     return "" if has_committed or has_quorum(members) else f"Start the missing members. {RECOVER_QUORUM}"

@@ -1,7 +1,10 @@
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
+from etcdkit.admin.doctor.split_brain import LogReading, describe_split
 from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion, after_removal, judge, next_step
 from etcdkit.base.quorum_advice import RECOVER_QUORUM
 
@@ -76,3 +79,13 @@ def test_a_new_voter_is_down_at_first() -> None:
         == "Until the new member runs: 4 members vote. The cluster tolerates 0 failures."
     )
     assert after_addition(members(up=1)).tone == "bad"
+
+
+@pytest.mark.parametrize(("other_id", "step"), [(1, "with the same endpoints"), (2, "with each endpoint alone")])
+def test_the_step_after_a_split_is_one_that_doctor_accepts(other_id, step):
+    reading = partial(LogReading, commit_index=5, has_committed=True)
+    readings = [
+        reading(endpoint="a", cluster_id=1, member_id=1),
+        reading(endpoint="b", cluster_id=other_id, member_id=2),
+    ]
+    assert step in next_step(members(up=1, down=0), has_committed=True, split=describe_split(readings))
