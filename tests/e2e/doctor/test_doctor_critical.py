@@ -3,6 +3,8 @@
 Commands are pasted into a shell. A step in prose is done only after `says` has found its words, in their order.
 """
 
+import ast
+import inspect
 import re
 import shutil
 from pathlib import Path
@@ -10,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit import Client, admin
+from etcdkit.admin import doctor
 from etcdkit.base.errors import EtcdError, NoSpace
 from etcdkit.base.quorum_advice import RECOVER_QUORUM
 from etcdkit.client.rpc import method
@@ -86,6 +89,13 @@ class Operator:
             client.rpc.cluster.member_add([member.peer_url], is_learner=is_learner)
         return member
 
+    def start_learner(self):
+        learner = wait_until(lambda: self.add_unstarted(is_learner=True), ignoring=EtcdError)
+        learner.launch(describe([*self.members, learner]), state="existing")
+        with self.connect(learner) as client:
+            wait_until(lambda: client.rpc.kv.get(b"key", serializable=True).kvs, ignoring=EtcdError)
+        return learner
+
     def add_again(self, member, staying):
         member.kill()
         move_aside(member)
@@ -138,12 +148,12 @@ def members_are_down(operator):
 
     for member in operator.members:
         member.kill()
-    operator.start_missing(operator.ask("No endpoint lists the members"))
+    operator.start_missing(operator.ask("No endpoint lists the members ("))
 
 
 def no_login_without_a_quorum(operator):
     operator.members[1].kill()
-    operator.start_missing(operator.ask("runs, but has no leader"))
+    operator.start_missing(operator.ask(" runs, but has no leader: it cannot reach a quorum."))
 
 
 def the_network_is_cut(operator):
@@ -154,14 +164,53 @@ def the_network_is_cut(operator):
 
 
 def a_disk_is_too_slow(operator):
+    member = slow_down(operator)
+    says(operator.ask("The cluster has a leader, but commits nothing ("), "iostat", "a disk hangs or is too slow")
+    set_sync_ms(Path.cwd(), member.pid, 0)
+
+
+def no_login_on_a_slow_disk(operator):
+    member = slow_down(operator)
+    says(operator.ask(" runs and has a leader, but completes no request ("), "iostat", "a disk hangs or is too slow")
+    set_sync_ms(Path.cwd(), member.pid, 0)
+
+
+def slow_down(operator):
     [member] = operator.members
     variables = " ".join(f"{name}={value}" for name, value in changing_disk(Path.cwd()).items())
     Path("etcd").write_text(f'#!/bin/sh\nexec env {variables} {ours_binary("etcd")} "$@"\n')
     Path("etcd").chmod(0o755)
     restart(member, [], executable="etcd")
     set_sync_ms(Path.cwd(), member.pid, 2 * HASTY_SECONDS * 1000)
-    says(operator.ask("commits nothing"), "iostat", "a disk hangs or is too slow")
-    set_sync_ms(Path.cwd(), member.pid, 0)
+    return member
+
+
+def a_member_has_missed_a_change_of_the_leader(operator):
+    """It is a learner, because a voter soon gives its leader up."""
+    voters, learner = list(operator.members), operator.start_learner()
+    operator.members.append(learner)
+    learner.cut()
+
+    def status_of(member):
+        with operator.connect(member) as client:
+            return client.rpc.maintenance.status()
+
+    def has_moved_leader():
+        leader = operator.cluster.leader()
+        if status_of(leader).header.member_id != status_of(learner).leader:
+            return True
+        [other] = [each for each in voters if each is not leader]
+        with operator.connect(leader) as client:
+            client.rpc.maintenance.move_leader(status_of(other).header.member_id)
+        return False
+
+    wait_until(has_moved_leader, ignoring=EtcdError)
+    advice = operator.ask("The members have different leaders (", *voters)
+    says(advice, "curl", f"{voters[0].peer_url}/version", "mend the network")
+    learner.heal()
+    wait_until(lambda: not any(each.is_critical for each in operator.examine(*voters)))
+    operator.members.remove(learner)  # It serves no linearizable read.
+    learner.kill()
 
 
 def a_majority_is_lost_and_one_survivor_is_behind(operator):
@@ -189,12 +238,9 @@ def a_majority_is_lost_and_one_survivor_is_behind(operator):
 
 def only_a_learner_is_left(operator):
     [voter] = operator.members
-    learner = operator.add_unstarted(is_learner=True)
-    learner.launch(describe([voter, learner]), state="existing")
-    with operator.connect(learner) as client:
-        wait_until(lambda: client.rpc.kv.get(b"key", serializable=True).kvs, ignoring=EtcdError)
+    learner = operator.start_learner()
     voter.clear()
-    advice = operator.ask("No endpoint lists the members")
+    advice = operator.ask("No endpoint lists the members (")
     says(advice, "learners too")
     operator.force(learner, flags_in(advice))
     operator.members[:] = [learner]
@@ -217,7 +263,8 @@ def each_member_was_restored_alone(operator):
     operator.restore_alone(operator.members)
     operator.put("first", "1", first)
     operator.put("second", "2", second)
-    advice = operator.ask("answer as one member")
+    advice = operator.ask("Split brain: ")
+    assert "answer as one member" in operator.findings[0].text
     assert not any("--auto-join" in each.command for each in operator.findings)
     done = ctl(operator.cluster, "doctor", only("agreement"), PATIENT)
     assert done.returncode == 2 and "voters work" not in done.stdout
@@ -255,7 +302,11 @@ def a_former_member_still_runs(operator):
     former.cut()  # Otherwise it learns of its removal, and exits.
     operator.force(kept, ["--force-new-cluster"])
     operator.put("late", "acknowledged", kept)
-    says(operator.ask("list different members"), f"systemctl stop etcd  # at {former.endpoint}:", "drop the endpoint")
+    says(
+        operator.ask("The endpoints list different members ("),
+        f"systemctl stop etcd  # at {former.endpoint}:",
+        "drop the endpoint",
+    )
     former.kill()
     operator.members.remove(former)
 
@@ -265,14 +316,14 @@ def one_member_was_restored_alone(operator):
     flags = f"--name={wrong.name} --initial-cluster={describe([wrong])} --initial-advertise-peer-urls={wrong.peer_url}"
     operator.restore_alone([wrong], lambda member: flags)
     operator.put("late", "acknowledged", first)
-    advice = operator.ask(f"of member {wrong.name}, cluster ", first)
+    advice = operator.ask(f" of member {wrong.name}, cluster ", first)
     assert "- late" in paste(advice)
     operator.replace_member(advice, wrong)
 
 
 def keys_differ(operator):
     operator.diverge(operator.members[1], b"right-value", b"wrong-value")
-    advice = operator.ask("different hashes")
+    advice = operator.ask("The members have different hashes")
     assert "~ key" in paste(advice)
     operator.replace_member(advice, operator.members[1])
 
@@ -281,7 +332,7 @@ def users_differ(operator):
     with operator.connect() as client:
         client.rpc.call(method.USER_ADD, rpc.AuthUserAddRequest(name=b"right-user", password=b"secret"))
     operator.diverge(operator.members[1], b"right-user", b"wrong-user")
-    advice = operator.ask("different users")
+    advice = operator.ask("The members have different users, roles or passwords (auth revisions: ")
     assert paste(advice).split() == ["right-user", "wrong-user"]
     operator.replace_member(advice, operator.members[1])
 
@@ -292,7 +343,7 @@ def roles_differ(operator):
     with operator.connect(first) as client:
         client.rpc.cluster.member_add([f"http://127.0.0.1:{free_port()}"], is_learner=True)
         wait_until(lambda: try_both_roles(client.rpc))
-    paste(operator.ask("is a voter for m0, but a learner for m1"))
+    paste(operator.ask(" is a voter for m0, but a learner for m1"))
 
 
 def the_alarm_corrupt(operator):
@@ -302,7 +353,7 @@ def the_alarm_corrupt(operator):
         its_id = client.rpc.maintenance.status().header.member_id
         alarm = rpc.AlarmRequest(action=rpc.AlarmRequest.ACTIVATE, alarm=rpc.CORRUPT, memberID=its_id)
         client.rpc.call(method.MAINTENANCE_ALARM, alarm)
-    advice = operator.ask("The alarm CORRUPT")
+    advice = operator.ask("The alarm CORRUPT is raised, so the cluster refuses reads and writes.")
     assert len({line.split(", ")[1] for line in paste(advice).splitlines()}) == 2
     operator.replace_member(advice, wrong)
     paste(advice.rpartition("then: ")[2])
@@ -312,7 +363,7 @@ def the_alarm_nospace(operator):
     with operator.connect() as client, pytest.raises(NoSpace):
         for _ in range(1000):
             client.put("large", b"x" * 100_000)
-    paste(operator.ask("The alarm NOSPACE"))
+    paste(operator.ask("The alarm NOSPACE is raised, so the cluster refuses writes."))
     operator.put("late", "fits")
 
 
@@ -333,6 +384,8 @@ STATES = {
     no_login_without_a_quorum: {"size": 2, "root_password": "secret"},
     the_network_is_cut: {"size": 2},
     a_disk_is_too_slow: {"size": 1},
+    no_login_on_a_slow_disk: {"size": 1, "root_password": "secret"},
+    a_member_has_missed_a_change_of_the_leader: {"size": 2},
     a_majority_is_lost_and_one_survivor_is_behind: {"size": 4},
     only_a_learner_is_left: {"size": 1},
     a_second_voter_was_added_but_not_started: {"size": 1},
@@ -357,3 +410,37 @@ def test_critical_advice_works_word_for_word(state, tmp_path, monkeypatch):
         operator.put("key", "right-value")
         state(operator)
         operator.check_is_mended()
+
+
+def calls_in(tree, name):
+    return [node for node in ast.walk(tree) if isinstance(node, ast.Call) and ast.unparse(node.func) == name]
+
+
+def fixed_parts(text):
+    return [node.value for node in getattr(text, "values", [text]) if isinstance(node, ast.Constant)]
+
+
+def find_critical_texts():
+    """Yield the expression for the text of each finding in doctor's source that can be critical."""
+    for path in Path(doctor.__file__).parent.glob("*.py"):
+        tree = ast.parse(path.read_text())
+        assignments = [node for node in ast.walk(tree) if isinstance(node, ast.Assign)]
+        for call in calls_in(tree, "Finding"):
+            if len(call.args) > 2 or any(each.arg == "is_critical" for each in call.keywords):
+                text = call.args[0]
+                earlier = [it for it in assignments if it.lineno < call.lineno]
+                own = [it for it in earlier if ast.unparse(it.targets[0]) == ast.unparse(text)]
+                yield max(own, key=lambda it: it.lineno).value if own else text
+
+
+def test_each_critical_finding_has_a_state():
+    """A state's question stands for the finding with which it shares most of its fixed text."""
+    texts = list(find_critical_texts())
+    assert len(texts) > 10
+    questions = [call for state in STATES for call in calls_in(ast.parse(inspect.getsource(state)), "operator.ask")]
+    covered = set()
+    for question in ("".join(fixed_parts(call.args[0])) for call in questions):
+        shared = {text: sum(len(part) for part in fixed_parts(text) if part in question) for text in texts}
+        if shared[best := max(texts, key=shared.get)] > 10:
+            covered.add(best)
+    assert [ast.unparse(text) for text in texts if text not in covered] == []
