@@ -18,10 +18,13 @@ from benchmarks.process import BenchError, clean_environment
 from etcdkit import Client, put
 
 FOLDERS: Final = 1000
+ORDERS_PER_FOLDER: Final = 100
+ORDERS: Final = 20_000
 RANDOM_KEYS: Final = 60_000
 LARGE_VALUES: Final = 200
 LARGE_BYTES: Final = 800_000
 LS_READS_MAX: Final = 20
+EXPORT_READS_MAX: Final = 100
 GROWTH_MIB_MAX: Final = 128
 DELETED_RATIO_MAX: Final = 3.0
 SAMPLE_SECONDS: Final = 0.01
@@ -72,17 +75,21 @@ def measure_shapes(folder: Path) -> list[tuple[str, float, float]]:
         put_small(client, (f"/users/{user:04}/{name}" for user in range(FOLDERS) for name in ("mail", "name")))
         listing = measure_command(member, "ls", "/users/")
 
+        put_small(client, (f"/orders/{number // ORDERS_PER_FOLDER:03}/{number:05}" for number in range(ORDERS)))
+        in_folders = measure_command(member, "export", "/orders/")
+
         names, letters = random.Random(1), string.ascii_letters + string.digits
         put_small(client, ("/sessions/" + "".join(names.choices(letters, k=12)) for _ in range(RANDOM_KEYS)))
         present = measure_command(member, "export", "/sessions/")
         deleted = measure_command(member, "export", "/sessions/", f"--rev={client.remove(prefix='/sessions/') - 1}")
 
-        put_small(client, (f"/registry/roles/{number:03}" for number in range(510)))
+        put_small(client, (f"/registry/roles/{number // 10:02}/{number:03}" for number in range(510)))
         for number in range(LARGE_VALUES):
             client.put(f"/registry/secrets/{number:03}", bytes(LARGE_BYTES))
         mixed = measure_command(member, "export", "/registry/")
     return [
         ("ls of small folders, reads", listing.reads, LS_READS_MAX),
+        ("export of small folders, reads", in_folders.reads, EXPORT_READS_MAX),
         ("export of large values after small ones, member's MiB", mixed.growth_mib, GROWTH_MIB_MAX),
         ("export, deleted / present, member's CPU", deleted.cpu_seconds / present.cpu_seconds, DELETED_RATIO_MAX),
     ]

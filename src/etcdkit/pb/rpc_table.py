@@ -35,6 +35,9 @@ WAITING: Final = 1  # unary on the wire, but served as a stream: its handler mus
 SERVER_STREAM: Final = 2
 BIDI_STREAM: Final = 3
 
+# A header field of KV/Range with a limit above 1: the client would rather ask for fewer keys than get more bytes.
+PAGE_BYTES_FIELD: Final = b"etcdkit-page-bytes-max"
+
 _PACKAGES: Final = {"Lock": "v3lockpb", "Election": "v3electionpb", "Health": "grpc.health.v1", "Traffic": "etcdkit"}
 
 

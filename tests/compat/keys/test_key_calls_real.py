@@ -75,7 +75,6 @@ def test_children_equal_a_plain_listing(client, monkeypatch, pairs, prefix, sepa
 def test_an_import_restores_its_export(client, monkeypatch, pairs, prefix, page_keys, overwrite):
     monkeypatch.setattr(paging, "RANGE_KEYS_MAX", 2)
     monkeypatch.setattr(paging, "PAGE_KEYS_MAX", page_keys)
-    monkeypatch.setattr(paging, "PAGE_KEYS_UNKNOWN", 1)
     client.delete_prefix("")
     fill(client, pairs)
     wanted = content(client, prefix)

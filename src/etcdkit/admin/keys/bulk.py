@@ -16,15 +16,14 @@ from etcdkit.client.core.failure import explain
 from etcdkit.client.keys.prefix import PAGE_BYTES
 from etcdkit.client.keys.reader import is_too_large
 from etcdkit.client.rpc.client import RpcClient
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import PAGE_BYTES_MAX, Answer, Method
 from etcdkit.client.writes import is_write
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
 
-# An export holds about five copies of a page.
-RESPONSE_BYTES_MAX: Final = 12 * 1024 * 1024
+RESPONSE_BYTES_MAX: Final = PAGE_BYTES_MAX
 assert RESPONSE_BYTES_MAX > PAGE_BYTES
 
 PathOrFile = str | os.PathLike[str] | BinaryIO

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import AsyncGenerator, Awaitable, Callable
+from copy import copy
 from functools import partial
 from typing import Final
 from urllib.parse import urlsplit
@@ -101,6 +102,7 @@ class MemberCalls(WebOrigin):
         self.answer_seconds = peers.answer_seconds
         self._read_metrics = read_metrics
         self._token = token.encode()
+        self._metadata: dict[bytes, bytes] = {}
 
     @property
     def is_one_member(self) -> bool:
@@ -108,11 +110,13 @@ class MemberCalls(WebOrigin):
 
     def metadata(self, name: bytes) -> bytes | None:
         """Return the token, if the page has one: without it, handlers see a client without a user."""
-        return self._token or None if name == b"token" else None
+        return self._token or None if name == b"token" else self._metadata.get(name)
 
     async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
         if at is None or at.ID == self._identity.member_id:
-            send = partial(self._methods.unary, target.path, request.SerializeToString(), self)
+            origin = copy(self)  # Other calls run at the same time.
+            origin._metadata = dict(target.metadata)
+            send = partial(self._methods.unary, target.path, request.SerializeToString(), origin)
             return target.answer.FromString(await wait_admitted(send, LIMITED_SECONDS_MAX))
         fields = self._fields()
         if target.path == MAINTENANCE_STATUS.path:

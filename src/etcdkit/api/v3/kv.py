@@ -20,6 +20,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.tasks import run_in_turns
 from etcdkit.base.varint import decode_varint
 from etcdkit.pb import rpc_pb2
+from etcdkit.pb.rpc_table import PAGE_BYTES_FIELD
 from etcdkit.server.requests.reads import Reads
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.state.mvcc.answer import Steps
@@ -48,6 +49,8 @@ _LEASE: Final = 0x18
 _PREV_KV: Final = 0x20
 _IGNORE_VALUE: Final = 0x28
 _IGNORE_LEASE: Final = 0x30
+# No message has a size with more digits.
+_SIZE_DIGITS_MAX: Final = 10
 
 
 class KvApi:
@@ -84,7 +87,8 @@ class KvApi:
         try:
             request = _parse_range(call.message)
             check_range_request(request, self._checks_sort_order)
-            self._reads.submit_range(self._dispatcher.take_call_id(call), request, auth_info_of(call))
+            bytes_max = _page_bytes_of(call) if request.limit > 1 else 0
+            self._reads.submit_range(self._dispatcher.take_call_id(call), request, auth_info_of(call), bytes_max)
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
 
@@ -168,3 +172,9 @@ def is_canonical_put(body: bytes) -> bool:
 def _check_and_encode_steps(plan: TxnPlan, ops_max: int, checks_order: bool) -> Steps[bytes]:
     yield from check_nested_steps(plan, ops_max, checks_order)
     return (yield from encode_steps(plan))
+
+
+def _page_bytes_of(call: Call) -> int:
+    """Return the client's limit for a page; 0 if it has sent none, or no size. Upstream ignores that field, too."""
+    text = call.metadata(PAGE_BYTES_FIELD)
+    return int(text) if text is not None and text.isdigit() and len(text) <= _SIZE_DIGITS_MAX else 0

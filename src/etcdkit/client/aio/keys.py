@@ -27,7 +27,7 @@ async def read_parts(send: AsyncSendRequest, reader: KeyReader[Item]) -> AsyncGe
     """Yield what each response adds to the result; no part is empty. Raise EtcdError."""
     while not reader.is_done:
         try:
-            answer = await send(method.KV_RANGE, reader.request())
+            answer = await send(method.KV_PAGE, reader.request())
         except EtcdError as error:
             reader.recover(error)
             continue

@@ -3,8 +3,8 @@
 etcd limits a response only by its number of keys. So the sizes in each page set the limit of the next one, and a page
 that is refused for its size, or does not arrive in time, is read again in smaller ones.
 
-No request tells the size of a value in advance, and a member builds a whole page before the client can refuse it. So
-small values justify long pages only in their own folder: the next folder may have large ones.
+No request tells the size of a value in advance, so large values after small ones make one page too large. Our member
+gives that page up at the size that `method.KV_PAGE` names. Upstream builds all of it before the client can refuse it.
 """
 
 from __future__ import annotations
@@ -12,24 +12,21 @@ from __future__ import annotations
 from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, Compacted, EtcdError
-from etcdkit.client.keys.ranges import RangeEnds, is_before, shared_prefix
+from etcdkit.client.keys.ranges import RangeEnds, is_before
 from etcdkit.client.keys.reader import Item, KeyReader, is_too_large
-from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
+from etcdkit.client.rpc.request import ZERO_BYTE, range_request
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
 PAGE_BYTES: Final = 2 * 1024 * 1024
 PAGE_BYTES_MIN: Final = 32 * 1024  # on a slow link
 PAGE_KEYS_FIRST: Final = 2
+# Where large values follow small ones, an upstream member loads so many of them for one response.
 PAGE_KEYS_MAX: Final = 256
-# Where the sizes are unknown. So many values of the largest default size, 1.5 MiB, fit a memory budget of 128 MiB.
-PAGE_KEYS_UNKNOWN: Final = 64
-# A folder with fewer keys gains nothing from a long page, which must end with the folder.
-LONG_FOLDER_KEYS_MIN: Final = 2 * PAGE_KEYS_UNKNOWN
 # To count so many keys costs a member about as much as to read a page.
-RANGE_KEYS_MAX: Final = 2048
+RANGE_KEYS_MAX: Final = 4096
 # A range of that size is split into at most so many parts. Keys are spread unevenly, so some of them are empty.
-PARTS_PER_RANGE: Final = 4
+PARTS_PER_RANGE: Final = 6
 
 
 class PrefixReader(KeyReader[Item]):
@@ -79,7 +76,7 @@ class PrefixReader(KeyReader[Item]):
             self.start = self._ends.current
         if answer.more and answer.count > RANGE_KEYS_MAX:
             self._ends.split(names, PARTS_PER_RANGE * answer.count // RANGE_KEYS_MAX)
-        self._ends.move_to(self.start)
+        self._ends.move_to(self.start, was_empty=not answer.kvs)
         self.is_done = not is_before(self.start, self._ends.current)
 
     def _note_progress(self, answer: rpc.RangeResponse) -> None:
@@ -92,33 +89,8 @@ class PrefixReader(KeyReader[Item]):
 class ValueReader(PrefixReader[kv_pb2.KeyValue]):
     """All keys with their values."""
 
-    _folder = b""  # the innermost one with all keys of the last page
-    _folder_keys = 0  # of the pages in a row that had this folder
-    _seems_long = False  # it follows a long folder, and its first page was full and had no subfolder
-
     def take(self, answer: rpc.RangeResponse) -> list[kv_pb2.KeyValue]:
         pairs = list(answer.kvs)
         keys = [pair.key for pair in pairs]
-        if answer.more:
-            self._note_folder(keys)
-        self._folder_keys += sum(key.startswith(self._folder) for key in keys)
-        wanted = PAGE_KEYS_MAX if self._seems_long and len(keys) >= PAGE_KEYS_UNKNOWN else 2 * len(keys)
-        self._advance(answer, keys, keys[-1] + ZERO_BYTE if keys else self.start, wanted)
-        self._limit_to_folder()
+        self._advance(answer, keys, keys[-1] + ZERO_BYTE if keys else self.start, 2 * len(keys))
         return pairs
-
-    def _note_folder(self, keys: list[bytes]) -> None:
-        shared = shared_prefix(keys)
-        folder = shared[: shared.rfind(b"/") + 1]
-        if folder != self._folder:
-            is_flat = not any(b"/" in key[len(folder) :] for key in keys)
-            self._seems_long = is_flat and len(keys) >= PAGE_KEYS_UNKNOWN and self._folder_keys >= LONG_FOLDER_KEYS_MIN
-            self._folder, self._folder_keys = folder, 0
-
-    def _limit_to_folder(self) -> None:
-        if not self.start.startswith(self._folder):
-            self._limit = min(self._limit, PAGE_KEYS_UNKNOWN)
-        elif not self._seems_long:
-            self._limit = min(self._limit, max(self._folder_keys // 2, PAGE_KEYS_UNKNOWN))
-        if self._limit > PAGE_KEYS_UNKNOWN:
-            self._ends.cut(prefix_end(self._folder))

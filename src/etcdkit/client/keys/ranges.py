@@ -37,6 +37,7 @@ class RangeEnds:
         self._ends = [prefix_end(prefix)]  # Invariant: descending.
         self._is_rest = False  # a part before the current range is finished
         self._depth_step = 1  # by so many bytes the next split lengthens the prefix
+        self._parts_joined = 1  # in the current range
 
     @property
     def current(self) -> bytes:
@@ -46,7 +47,7 @@ class RangeEnds:
     def is_split(self) -> bool:
         return len(self._ends) > 1
 
-    def cut(self, end: bytes) -> None:
+    def _cut(self, end: bytes) -> None:
         """End the current range here at the latest."""
         if is_before(end, self.current):
             self._ends.append(end)
@@ -63,17 +64,19 @@ class RangeEnds:
             used = {letter for key in page for letter in key[depth:]}
             letters = sorted((letter for letter in used if letter > last[depth]), reverse=True)
             for letter in letters[:: len(letters) // parts_max + 1]:
-                self.cut(last[:depth] + bytes([letter]))
+                self._cut(last[:depth] + bytes([letter]))
         # If all keys begin alike, one byte for each page would count them once for each of those bytes.
         deepest = min(depth + self._depth_step, len(shared_prefix(page)))
         for length in range(depth + 1, max(deepest, depth + 1) + 1):
-            self.cut(prefix_end(last[:length]))
+            self._cut(prefix_end(last[:length]))
         self._is_rest = False
         self._depth_step *= 2
 
-    def move_to(self, start: bytes) -> None:
-        """Drop the parts that end at or before `start`."""
+    def move_to(self, start: bytes, *, was_empty: bool) -> None:
+        """Drop the parts that end at or before `start`. After an empty range, the next one has twice as many parts."""
         while self.is_split and not is_before(start, self.current):
             self._ends.pop()
             self._is_rest = True
             self._depth_step = 1
+        self._parts_joined = 2 * self._parts_joined if was_empty else 1
+        del self._ends[max(len(self._ends) - self._parts_joined + 1, 1) :]

@@ -300,6 +300,7 @@ class Caller:
             error.is_unsent = True
             raise
         metadata = call_metadata(token, needs_leader=attempts.needs_leader)
+        metadata += target.metadata
         began_at = monotonic()
         remaining = None if deadline is None else deadline - began_at
         is_brief = remaining is not None and remaining < ANSWER_SECONDS

@@ -10,12 +10,14 @@ from typing import Final, Generic, TypeVar
 from google.protobuf.message import Message
 
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.pb.rpc_table import HEDGE, ONCE, READ, RPC_BY_NAME
+from etcdkit.pb.rpc_table import HEDGE, ONCE, PAGE_BYTES_FIELD, READ, RPC_BY_NAME
 
 Answer = TypeVar("Answer", bound=Message)
 
 # The default for timeouts: the client's own timeout (None means: wait for ever).
 USE_DEFAULT: Final = -1.0
+# An export holds about five copies of a page.
+PAGE_BYTES_MAX: Final = 12 * 1024 * 1024
 # The writes that go through the log at any member. Changes of members check the quorum themselves.
 _PROPOSALS: Final = {
     spec.path for spec in RPC_BY_NAME.values() if spec.effect != READ and spec.service in ("KV", "Lease", "Auth")
@@ -25,7 +27,7 @@ _PROPOSALS: Final = {
 class Method(Generic[Answer]):
     """One unary method."""
 
-    __slots__ = ("path", "answer", "repeatable", "is_hedged", "needs_leader")
+    __slots__ = ("path", "answer", "repeatable", "is_hedged", "needs_leader", "metadata")
 
     def __init__(self, path: bytes, answer: type[Answer], *, repeatable: bool, is_hedged: bool = False) -> None:
         assert repeatable or not is_hedged
@@ -34,6 +36,7 @@ class Method(Generic[Answer]):
         self.repeatable = repeatable
         self.is_hedged = is_hedged
         self.needs_leader = path in _PROPOSALS
+        self.metadata: tuple[tuple[bytes, bytes], ...] = ()  # header fields of each call
 
     @property
     def is_write(self) -> bool:
@@ -47,6 +50,9 @@ def method_of(name: str, answer: type[Answer]) -> Method[Answer]:
 
 
 KV_RANGE: Final = method_of("KV/Range", rpc.RangeResponse)
+# A range that is asked again with a lower limit if it is too large. Our member stops to build it at this size.
+KV_PAGE: Final = method_of("KV/Range", rpc.RangeResponse)
+KV_PAGE.metadata = ((PAGE_BYTES_FIELD, b"%d" % PAGE_BYTES_MAX),)
 KV_PUT: Final = method_of("KV/Put", rpc.PutResponse)
 KV_DELETE_RANGE: Final = method_of("KV/DeleteRange", rpc.DeleteRangeResponse)
 KV_TXN: Final = method_of("KV/Txn", rpc.TxnResponse)

@@ -28,7 +28,7 @@ def read_parts(send: SendRequest, reader: KeyReader[Item]) -> Generator[list[Ite
     """Yield what each response adds to the result; no part is empty. Raise EtcdError."""
     while not reader.is_done:
         try:
-            answer = send(method.KV_RANGE, reader.request())
+            answer = send(method.KV_PAGE, reader.request())
         except EtcdError as error:
             reader.recover(error)
             continue

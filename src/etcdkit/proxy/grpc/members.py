@@ -27,6 +27,7 @@ from etcdkit.client.core.attempts import READ, WRITE, Attempts, reconnect_second
 from etcdkit.client.rpc.aio_pool import AsyncConnection
 from etcdkit.client.rpc.dialing import Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.pb.rpc_table import PAGE_BYTES_FIELD
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.grpc.channel import ClientStream
 from etcdkit.transport.grpc.client_call import Metadata, unary_result
@@ -36,7 +37,7 @@ from etcdkit.transport.http2.client import Http2Session
 # As etcd's proxy.
 DIAL_SECONDS_MAX: Final = 5.0
 # Metadata that is passed on.
-FORWARDED: Final = (b"token", b"hasleader", b"client-api-version")
+FORWARDED: Final = (b"token", b"hasleader", b"client-api-version", PAGE_BYTES_FIELD)
 TOKEN: Final = b"token"
 
 

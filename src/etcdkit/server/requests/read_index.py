@@ -26,13 +26,16 @@ QUORUM_ONLY: Final = -1
 class Read:
     """One waiting read. `kind`, `request` and `auth_info` are as for proposals; READ_INDEX has no request."""
 
-    __slots__ = ("call_id", "kind", "request", "auth_info")
+    __slots__ = ("call_id", "kind", "request", "auth_info", "bytes_max")
 
-    def __init__(self, call_id: int, kind: int, request: Any, auth_info: AuthInfo | None = None) -> None:
+    def __init__(
+        self, call_id: int, kind: int, request: Any, auth_info: AuthInfo | None = None, bytes_max: int = 0
+    ) -> None:
         self.call_id = call_id
         self.kind = kind
         self.request = request
         self.auth_info = auth_info
+        self.bytes_max = bytes_max  # of its response; 0: no limit
 
 
 class Round:

@@ -96,9 +96,11 @@ class Reads:
 
     # -- requests
 
-    def submit_range(self, call_id: int, request: rpc_pb2.RangeRequest, auth_info: AuthInfo | None = None) -> None:
-        """Read keys; linearizable unless the request says serializable."""
-        self._submit(Read(call_id, kinds.RANGE, request, auth_info), request.serializable)
+    def submit_range(
+        self, call_id: int, request: rpc_pb2.RangeRequest, auth_info: AuthInfo | None = None, bytes_max: int = 0
+    ) -> None:
+        """Read keys; linearizable unless the request says serializable. `bytes_max`: as for `LargeRead`."""
+        self._submit(Read(call_id, kinds.RANGE, request, auth_info, bytes_max), request.serializable)
 
     def submit_readonly_txn(
         self, call_id: int, plan: TxnPlan, *, serializable: bool, auth_info: AuthInfo | None = None
@@ -291,7 +293,8 @@ class Reads:
     def _make_large(self, read: Read, size: int, expected_bytes: int) -> LargeRead:
         accounts = self._responses.get_accounts(read.call_id)
         cost = expected_bytes + KEY_COST_BYTES * self._estimate_keys(read)
-        return LargeRead(read.call_id, accounts, partial(self._restart, read), size=size, cost=cost)
+        begin = partial(self._restart, read)
+        return LargeRead(read.call_id, accounts, begin, size=size, cost=cost, bytes_max=read.bytes_max)
 
     def _restart(self, read: Read) -> Steps[Answer]:
         """Raise EtcdError: permissions may have changed while the read waited."""

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from etcdkit.base.errors import Canceled, EtcdError
+from etcdkit.base.errors import RESOURCE_EXHAUSTED, Canceled, EtcdError
 from etcdkit.base.tracebacks import without_frames
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer, Steps
@@ -36,16 +36,27 @@ CANCELLED_AT_ONCE_MAX: Final = 64
 
 
 class LargeRead:
-    """One read. It claims `size` before it begins. `cost` is its expected work, in bytes."""
+    """One read. It claims `size` before it begins. `cost` is its expected work, in bytes.
+
+    With `bytes_max`, it fails after the slice in which it has built more than that, unless it is complete by then.
+    """
 
     def __init__(
-        self, call_id: int, accounts: Accounts, begin: Callable[[], Steps[Answer]], *, size: int, cost: int
+        self,
+        call_id: int,
+        accounts: Accounts,
+        begin: Callable[[], Steps[Answer]],
+        *,
+        size: int,
+        cost: int,
+        bytes_max: int = 0,
     ) -> None:
         self.call_id = call_id
         self.accounts = accounts
         self.begin = begin
         self.size = size
         self.cost = cost
+        self.bytes_max = bytes_max
         self.slices = 0
         self.steps: Steps[Answer] | None = None
         self.built_bytes = 0  # by `steps`
@@ -182,6 +193,10 @@ class SlicedReads:
         except EtcdError as error:
             return without_frames(error)
         read.built_bytes += self._counters.listed_bytes - listed_before
+        if 0 < read.bytes_max < read.built_bytes:
+            # The words of gRPC, by which clients know a response that is too large.
+            text = f"trying to send message larger than max ({read.built_bytes} vs. {read.bytes_max})"
+            return EtcdError(text, RESOURCE_EXHAUSTED)
         return None
 
     def _maybe_grow(self, read: LargeRead) -> bool:

@@ -10,9 +10,11 @@ import pytest
 from etcdkit.api.dashboard import streams
 from etcdkit.api.dashboard.member_calls import MemberCalls
 from etcdkit.api.dashboard.members import list_members
+from etcdkit.base.errors import EtcdError
 from etcdkit.client.keys import prefix
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.rpc_table import PAGE_BYTES_FIELD
 from tests.unit.api.dashboard.one_member import fields, with_member
 
 
@@ -51,6 +53,22 @@ def test_an_export_is_of_one_moment(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         assert [b64decode(json.loads(line)["key"]) for line in text.splitlines()] == keys
 
     with_member(tmp_path, scenario, *keys, b"/b")
+
+
+def test_the_member_gives_up_a_page_that_is_too_large(tmp_path, monkeypatch):
+    monkeypatch.setattr(method.KV_PAGE, "metadata", ((PAGE_BYTES_FIELD, b"1000"),))
+    page = rpc.RangeRequest(key=b"/a/", range_end=b"/a0", limit=8)
+
+    async def scenario(calls):
+        for number in range(8):
+            await calls.call(method.KV_PUT, rpc.PutRequest(key=b"/a/%d" % number, value=bytes(600_000)))
+        with pytest.raises(EtcdError, match="larger than max"):
+            await calls.call(method.KV_PAGE, page)
+        assert len((await calls.call(method.KV_RANGE, page)).kvs) == 8
+        pieces = [piece async for piece in streams.export_keys(calls, fields(prefix=b"/a/"))]
+        assert b"".join(pieces).count(b"\n") == 8
+
+    with_member(tmp_path, scenario)
 
 
 def test_a_snapshot_ends_with_its_hash(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from etcdkit.client.keys.folders import FolderReader
-from etcdkit.client.keys.prefix import PAGE_KEYS_MAX, PAGE_KEYS_UNKNOWN, ValueReader
+from etcdkit.client.keys.prefix import PAGE_KEYS_MAX, ValueReader
 from etcdkit.pb import rpc_pb2 as rpc
 
 LETTERS = string.ascii_letters + string.digits
@@ -58,21 +58,13 @@ def test_an_export_of_small_values_has_long_pages_and_counts_each_key_a_few_time
     keys = make_keys(0, folders=folders, size=size, letters=letters)
     reading = Reading(ValueReader(b"/a/"), keys)
     assert [pair.key for pair in reading.items] == keys
-    assert len(reading.pages) <= 1.6 * len(keys) / PAGE_KEYS_MAX
+    assert len(reading.pages) <= 1.4 * len(keys) / PAGE_KEYS_MAX
     assert reading.counted <= 12 * len(keys)
 
 
-@pytest.mark.parametrize(("size", "requests_per_folder"), [(300, 2.5), (1000, 6.5)])
-def test_a_folder_after_a_long_one_gets_long_pages_at_once(size, requests_per_folder):
-    keys = make_keys(0, folders=6000 // size, size=size)
+@pytest.mark.parametrize("size", [100, 300, 1000, 2500, 5000])
+def test_the_requests_of_an_export_do_not_depend_on_the_size_of_its_folders(size):
+    keys = make_keys(0, folders=20_000 // size, size=size)
     reading = Reading(ValueReader(b"/a/"), keys)
     assert [pair.key for pair in reading.items] == keys
-    assert len(reading.pages) <= 10 + requests_per_folder * len(keys) / size
-
-
-@pytest.mark.parametrize("small", [[10], [510], [5000], [700, 30], [40, 40, 40], [700, 70], [700, 40, 40]], ids=str)
-def test_small_values_do_not_justify_a_long_page_in_the_next_folder(small):
-    keys = [b"/a/%d/%04d" % (folder, number) for folder, size in enumerate(small) for number in range(size)]
-    large = {b"/a/large/%04d" % number for number in range(300)}
-    reading = Reading(ValueReader(b"/a/"), keys + sorted(large))
-    assert next(filter(None, (len(large.intersection(page)) for page in reading.pages))) <= PAGE_KEYS_UNKNOWN
+    assert len(reading.pages) <= 1.4 * len(keys) / PAGE_KEYS_MAX
