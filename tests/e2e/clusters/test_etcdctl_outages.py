@@ -21,10 +21,12 @@ def start_watch(stack, member, *words):
     return start(stack, member, "watch", *words)
 
 
-def start(stack, member, *words):
-    command = [ours_binary("etcdctl"), f"--endpoints={member.endpoint}", *words]
+def start(stack, member, *words, api="3"):
+    endpoint = member.client_url if api == "2" else member.endpoint
+    command = [ours_binary("etcdctl"), f"--endpoints={endpoint}", *words]
+    variables = clean_environment() | {"ETCDCTL_API": api}
     pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
-    process = stack.enter_context(subprocess.Popen(command, env=clean_environment(), bufsize=0, **pipes))
+    process = stack.enter_context(subprocess.Popen(command, env=variables, bufsize=0, **pipes))
     stack.callback(process.kill)
     return process
 
@@ -45,6 +47,8 @@ def test_a_watch_says_once_that_there_is_no_leader_and_goes_on(tmp_path):
         late = start_watch(stack, near, "--interactive")
         late.stdin.write(b"watch key --rev=3\n")
         assert late.stderr.readline() == INTERRUPTED
+        old_api = start(stack, near, "--no-sync", "watch", "key", api="2")
+        assert old_api.stderr.readline() == INTERRUPTED
         far.start()
         wait_until(lambda: cluster.ctl("put", "key", "after"), ignoring=RuntimeError)
 

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from time import monotonic
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.output import print_error
 from etcdkit.client.core.failure import Failure, classify, status_text
+
+if TYPE_CHECKING:
+    from etcdkit.client.rpc.aio import AsyncRpcClient
+    from etcdkit.client.rpc.client import RpcClient
 
 # A failover or a quick restart is not worth a line.
 QUIET_SECONDS: Final = 3.0
@@ -43,6 +47,13 @@ class OutageNotice:
         self._has_answered = False
         self._printed_at = 0.0
         self._reasons: set[str] = set()
+        self._tls_addresses: set[str] = set()
+        self._leaderless: set[str] = set()
+
+    def follow(self, client: RpcClient | AsyncRpcClient) -> None:
+        self._tls_addresses = {endpoint.shown for endpoint in client.endpoints if client.uses_tls(endpoint)}
+        client.on_attempt = self.note
+        client.on_no_leader = self._note_no_leader
 
     def note(self, error: EtcdError | None) -> None:
         if error is None:
@@ -61,8 +72,14 @@ class OutageNotice:
         elif now < self._printed_at + REPEAT_SECONDS:
             return
         self._printed_at = now
-        hint = _SCHEME_HINT if not self._has_answered and reason.startswith(_CLOSED_REASONS) else ""
+        is_plain = reason.rpartition(": ")[2] not in self._tls_addresses
+        hint = _SCHEME_HINT if is_plain and not self._has_answered and reason.startswith(_CLOSED_REASONS) else ""
         print_error(f"{self._activity} is interrupted ({reason}{hint}); retrying\n")
+
+    def _note_no_leader(self, address: str) -> None:
+        if address not in self._leaderless:
+            self._leaderless.add(address)
+            print_error(f"The member at {address} has no leader: it cannot reach a quorum. Run `etcdctl doctor`.\n")
 
     def _end(self) -> None:
         if self._reasons:

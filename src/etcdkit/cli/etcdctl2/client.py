@@ -101,6 +101,11 @@ class ClientV2:
             self.endpoints = sorted(endpoints, key=lambda endpoint: os.urandom(8))
             self._first = 0
 
+    @property
+    def endpoints_in_turn(self) -> list[str]:
+        """The endpoints in the order in which the next request tries them."""
+        return self.endpoints[self._first :] + self.endpoints[: self._first]
+
     def ask(self, request: V2ClientRequest, until: float = inf, *, is_sent_once: bool = False) -> HttpAnswer:
         """Return the first answer. `until` is a time of time.monotonic. Raise ClientError."""
         errors: list[ClientError] = []

@@ -28,7 +28,7 @@ from weakref import WeakKeyDictionary
 
 from google.protobuf.message import Message
 
-from etcdkit.base.errors import RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError
+from etcdkit.base.errors import DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError, NoLeader, Timeout
 from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.base.version import VERSION
 from etcdkit.client.core.attempts import READ, WRITE, Attempts, reconnect_seconds
@@ -117,6 +117,7 @@ class Caller:
             response_bytes_max=response_bytes_max,
         )
         self.pool = Pool(self.health, dialing)
+        self._has_ssl_context = ssl_context is not None
         self._command_timeout = command_timeout
         self._request_bytes_max = request_bytes_max
         self._user = user
@@ -125,6 +126,8 @@ class Caller:
         self._report = report
         # Gets each failure that is retried, also of connecting, and None for each answer other than that to a login.
         self.on_attempt: Callable[[EtcdError | None], None] = lambda error: None
+        # If set, a timeout is followed by a question to a member. Gets the member's address if it has no leader.
+        self.on_no_leader: Callable[[str], None] | None = None
         self.patience_seconds = patience_seconds
         self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
         self._login = (login or Login(None)) if user else Login(token, can_log_in=False)
@@ -159,7 +162,29 @@ class Caller:
             except EtcdError as error:
                 if not attempts.is_expected(error, monotonic()):
                     self.tell(attempts.failures, error)
-                pool.pause(self.retry(attempts, None, target.path, error), attempts.deadline)
+                try:
+                    pool.pause(self.retry(attempts, None, target.path, error), attempts.deadline)
+                except EtcdError as final:
+                    self._explain_timeout(final)
+                    raise
+
+    def _explain_timeout(self, error: EtcdError) -> None:
+        """A member without a leader holds calls in silence, but refuses one with `hasleader`, even without a login."""
+        is_late = error.code == DEADLINE_EXCEEDED or error.text == Timeout.text
+        has_connected = not error.is_unsent or error.reason == NoLeader.text
+        if self.on_no_leader is None or not (is_late and has_connected):
+            return
+        address = ""
+        try:
+            connection = self.connected(monotonic() + ANSWER_SECONDS)
+            address, metadata = connection.endpoint.shown, call_metadata(b"", needs_leader=True)
+            connection.channel.unary(method.MAINTENANCE_STATUS.path, b"", ANSWER_SECONDS, metadata)
+        except EtcdError as refusal:
+            if classify(refusal) is Failure.NO_LEADER:
+                self.on_no_leader(address)
+
+    def uses_tls(self, endpoint: Endpoint) -> bool:
+        return endpoint.uses_tls(self._has_ssl_context)
 
     def open_stream(
         self, path: bytes, deadline: float | None = None, *, needs_leader: bool = True, renews_token: bool = True

@@ -1,9 +1,12 @@
 """When a command says that it cannot reach its cluster."""
 
+import ssl
+
 import pytest
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError, NoLeader
 from etcdkit.cli.etcdctl.outage import REASONS_MAX, OutageNotice
+from etcdkit.client.rpc.client import RpcClient
 
 
 def printed(capsys, attempts, dial_seconds=3, limit_seconds=None):
@@ -50,3 +53,15 @@ def test_a_command_with_a_time_limit_speaks_only_if_it_is_overdue_or_the_limit_i
 def test_the_scheme_is_suspected_only_before_the_first_answer(capsys):
     first, _, later = printed(capsys, {3: "EOF: a:1", 4: None, 5: "EOF: a:1", 8: "EOF: a:1"})
     assert "https://" in first and "https://" not in later
+
+
+@pytest.mark.parametrize(
+    ("endpoint", "has_ca", "has_hint"),
+    [("a:1", False, True), ("http://a:1", True, True), ("https://a:1", False, False), ("a:1", True, False)],
+)
+def test_the_scheme_is_suspected_only_without_tls(capsys, endpoint, has_ca, has_hint):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT) if has_ca else None
+    with RpcClient([endpoint, "https://b:1", "http://c:1"], ssl_context=context) as client:
+        OutageNotice("watch", 0, limit_seconds=None).follow(client)
+        client.on_attempt(EtcdError("no etcd answers: a:1", UNAVAILABLE))
+    assert ("https://" in capsys.readouterr().err) == has_hint

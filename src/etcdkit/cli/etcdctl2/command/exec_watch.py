@@ -20,24 +20,26 @@ from etcdkit.cli.common.inherited import CLOSE_FDS, inherited_variables
 from etcdkit.cli.common.session import read_environment
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, end_well_when_interrupted, error_line
 from etcdkit.cli.etcdctl2.keys import EventPoller, KeyEvent, Keys
+from etcdkit.cli.etcdctl2.outage import reporting_outages
 from etcdkit.cli.etcdctl2.output import print_error
 from etcdkit.cli.etcdctl2.session import V2Session
 
 
 def run(session: V2Session) -> None:
-    keys = Keys(session.client())
+    client = session.client()
     if len(session.words) < 2:
         raise error_line(BAD_ARGS, "key and command to exec required")
     key, command = _split(session.words, session.flags.dash_index)
     recursive = session.flags.boolean("recursive")
-    watcher = EventPoller(keys, key, after_index=session.index("after-index"), recursive=recursive)
+    watcher = EventPoller(Keys(client), key, after_index=session.index("after-index"), recursive=recursive)
     end_well_when_interrupted()
-    while True:
-        event = watcher.wait_next()
-        if event.node.is_dir:
-            print_error(f"Ignored dir {event.node.key} change")
-        else:
-            _start(command, event)
+    with reporting_outages(session, client, "exec-watch"):
+        while True:
+            event = watcher.wait_next()
+            if event.node.is_dir:
+                print_error(f"Ignored dir {event.node.key} change")
+            else:
+                _start(command, event)
 
 
 def _split(words: list[str], dash_index: int | None) -> tuple[str, list[str]]:
