@@ -1,12 +1,20 @@
 """Long-running commands of etcdctl report an outage, instead of waiting silently."""
 
+import asyncio
 import socket
 import subprocess
-from contextlib import ExitStack
+from contextlib import AsyncExitStack, ExitStack
 from types import SimpleNamespace
 
 import pytest
 
+from etcdkit.api.dashboard.fields import Fields
+from etcdkit.api.dashboard.members import overview
+from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.flags import FlagSet
+from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
+from etcdkit.cli.etcdctl.session import Session
+from etcdkit.cli.etcdctl.table import ROOT, flags_of
 from tests.e2e.followers import Follower
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
@@ -49,6 +57,8 @@ def test_a_watch_says_once_that_there_is_no_leader_and_goes_on(tmp_path):
         assert late.stderr.readline() == INTERRUPTED
         old_api = start(stack, near, "--no-sync", "watch", "key", api="2")
         assert old_api.stderr.readline() == INTERRUPTED
+        write = "--no-sync", "--timeout=200ms", "set", "other", "value"
+        wait_until(lambda: b"it cannot reach a quorum" in start(stack, near, *write, api="2").stderr.read())
         far.start()
         wait_until(lambda: cluster.ctl("put", "key", "after"), ignoring=RuntimeError)
 
@@ -125,6 +135,22 @@ def test_snapshot_save_waits_for_its_member_only_as_long_as_it_is_told(tmp_path,
 
     assert done.returncode == 5 and b"deadline exceeded" in done.stderr
     assert list(tmp_path.iterdir()) == []
+
+
+def test_the_dashboard_names_why_it_cannot_connect():
+    async def ask(endpoint):
+        flags = FlagSet(flags_of([ROOT])).parse([f"--endpoints={endpoint}", "--command-timeout=300ms"])
+        async with AsyncExitStack() as stack:
+            forwarder = Forwarder(Session(flags, {}))
+            stack.push_async_callback(forwarder.close)
+            with pytest.raises(EtcdError) as caught:
+                await overview(forwarder, Fields({}))
+        return caught.value.text
+
+    with socket.socket() as port:
+        port.bind(("127.0.0.1", 0))
+        endpoint = f"127.0.0.1:{port.getsockname()[1]}"
+        wait_until(lambda: asyncio.run(ask(endpoint)).startswith(f"connection refused: {endpoint}"))
 
 
 def test_snapshot_save_says_why_it_waits_and_goes_on(tmp_path):

@@ -20,9 +20,11 @@ from typing import Final, NamedTuple
 from urllib.parse import quote, urlencode
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, exchange
+from etcdkit.base.errors import EtcdError, NoLeader
 from etcdkit.base.go_text import quote as quote_bytes
 from etcdkit.base.go_text import to_bytes
 from etcdkit.base.urls import Url, UrlError, parse_url
+from etcdkit.cli.etcdctl2.output import print_error
 from etcdkit.transport.http1.request_head import HttpAnswer
 
 REDIRECTIONS_MAX: Final = 10
@@ -30,6 +32,11 @@ REDIRECTIONS_MAX: Final = 10
 PATH_SAFE: Final = "$&+,/:;=@"
 FORM: Final = "application/x-www-form-urlencoded"
 JSON: Final = "application/json"
+# An alarm would hide the missing leader, and each question would be a warning in the member's log.
+HEALTH_PATH: Final = "/health?exclude=NOSPACE&exclude=CORRUPT"
+NO_LEADER_REASON: Final = b"RAFT NO LEADER"
+# For the question after a timeout. A member without a leader answers it at once.
+EXPLAIN_SECONDS: Final = 1.0
 
 
 class ClientError(Exception):
@@ -90,6 +97,7 @@ class ClientV2:
             self._headers["Authorization"] = f"Basic {pair.decode()}"
         self.endpoints: list[str] = []  # Invariant: URLs, in the order in which they are tried.
         self._first = 0  # Invariant: an index of `endpoints`, which is asked first.
+        self._has_timed_out = False  # a member has, during this request
         self.trace: Callable[[str], None] | None = None  # called with each request as a curl command line
         self.set_endpoints(endpoints)
 
@@ -101,13 +109,32 @@ class ClientV2:
             self.endpoints = sorted(endpoints, key=lambda endpoint: os.urandom(8))
             self._first = 0
 
-    @property
-    def endpoints_in_turn(self) -> list[str]:
-        """The endpoints in the order in which the next request tries them."""
-        return self.endpoints[self._first :] + self.endpoints[: self._first]
+    def find_fault(self, seconds: float) -> EtcdError | None:
+        """Return why the member of the next request would not answer: it has no leader, or hangs for `seconds`."""
+        for endpoint in self.endpoints[self._first :] + self.endpoints[: self._first]:
+            url, now = parse_url(endpoint), monotonic()
+            message = HttpMessage("GET", url.path.rstrip("/") + HEALTH_PATH)
+            limits = Limits(head=now + seconds, whole=now + seconds, dial=now + self._dial_seconds)
+            try:
+                answer = exchange(url, message, limits=limits, tls=self._tls)
+            except TimeoutError:
+                return EtcdError(f"no answer in time from {url.host}")
+            except NoResponse:
+                continue
+            return NoLeader() if NO_LEADER_REASON in answer.body else None
+        return None
 
     def ask(self, request: V2ClientRequest, until: float = inf, *, is_sent_once: bool = False) -> HttpAnswer:
         """Return the first answer. `until` is a time of time.monotonic. Raise ClientError."""
+        self._has_timed_out = False
+        try:
+            return self._ask_in_turn(request, until, is_sent_once=is_sent_once)
+        except ClientError:
+            if self._has_timed_out and isinstance(self.find_fault(EXPLAIN_SECONDS), NoLeader):
+                print_error("The member has no leader: it cannot reach a quorum.")
+            raise
+
+    def _ask_in_turn(self, request: V2ClientRequest, until: float, *, is_sent_once: bool) -> HttpAnswer:
         errors: list[ClientError] = []
         for distance in range(len(self.endpoints)):
             at = (self._first + distance) % len(self.endpoints)
@@ -169,6 +196,7 @@ class ClientV2:
         try:
             return exchange(target, message, limits=limits, tls=self._tls)
         except TimeoutError:
+            self._has_timed_out = True
             if monotonic() < until:
                 raise ClientError(f"client: endpoint {endpoint} exceeded header timeout") from None
             raise CommandTimedOut from None

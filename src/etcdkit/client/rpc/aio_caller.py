@@ -161,6 +161,8 @@ class AsyncCaller:
             except EtcdError as error:
                 if not attempts.is_expected(error, monotonic()):
                     self.tell(attempts.failures, error)
+                if attempts.deadline is None:  # With one, the question would use up the time for a retry.
+                    await self._explain_timeout(error)
                 try:
                     await pool.pause(self.retry(attempts, None, target.path, error), attempts.deadline)
                 except EtcdError as final:

@@ -20,9 +20,11 @@ from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, fetch_page
 from etcdkit.api.dashboard.calls import ANSWER_SECONDS_DEFAULT
 from etcdkit.api.dashboard.member_route import MemberAddress, MemberRoute
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.writes import is_write
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity, are_metrics_of
 
@@ -52,7 +54,10 @@ class Forwarder:
     async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
         if at is not None:
             return await self._route(at).call(target, request)
-        answer = await self._cluster.call(target, request)
+        try:
+            answer = await self._cluster.call(target, request)
+        except EtcdError as error:  # The page shows only the text.
+            raise explain(error, is_write=is_write(target)) from None
         if isinstance(answer, rpc.MemberListResponse):
             if answer.header.cluster_id != self._cluster_id:
                 self._given.clear()

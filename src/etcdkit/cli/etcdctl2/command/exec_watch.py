@@ -33,7 +33,7 @@ def run(session: V2Session) -> None:
     recursive = session.flags.boolean("recursive")
     watcher = EventPoller(Keys(client), key, after_index=session.index("after-index"), recursive=recursive)
     end_well_when_interrupted()
-    with reporting_outages(session, client, "exec-watch"):
+    with reporting_outages(client, "exec-watch"):
         while True:
             event = watcher.wait_next()
             if event.node.is_dir:

@@ -18,7 +18,7 @@ def run(session: V2Session) -> None:
     recursive, forever = flags.boolean("recursive"), flags.boolean("forever")
     watcher = EventPoller(Keys(client), key, after_index=session.index("after-index"), recursive=recursive)
     end_well_when_interrupted()
-    with reporting_outages(session, client, "watch"):
+    with reporting_outages(client, "watch"):
         while True:
             event = watcher.wait_next()
             if event.node.is_dir:
