@@ -4,6 +4,7 @@ import asyncio
 import socket
 import subprocess
 from contextlib import AsyncExitStack, ExitStack
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -15,6 +16,7 @@ from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
+from etcdkit.testing import EtcdCluster
 from tests.e2e.followers import Follower
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
@@ -65,6 +67,24 @@ def test_a_watch_says_once_that_there_is_no_leader_and_goes_on(tmp_path):
         for watch in early, late:
             assert watch.stderr.readline() == RESUMED
             assert read_event(watch) == b"PUT\nkey\nafter\n"
+
+
+@pytest.mark.parametrize("password", ["", "secret"])
+def test_a_command_that_times_out_without_a_quorum_says_so(password):
+    with EtcdCluster(2, root_password=password) as cluster, ExitStack() as stack:
+        near, far = cluster.members
+        far.kill()
+        cause = f"The member at {near.endpoint} has no leader".encode()
+
+        def names_cause(*words):
+            login = [f"--user=root:{password}"] if password else []
+            process = start(stack, near, "--dial-timeout=1s", "--command-timeout=1s", *login, *words)
+            output, errors = process.communicate(timeout=PATIENCE_SECONDS)
+            assert process.returncode and not output
+            return errors.count(cause) == 1 and errors.splitlines()[-1].startswith(b"Error: ")
+
+        for words in ("get", "key"), ("put", "key", "value"), ("ls",):
+            wait_until(partial(names_cause, *words))
 
 
 def wait_line(pipe, text):

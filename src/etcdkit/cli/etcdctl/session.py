@@ -199,10 +199,10 @@ class Session(CommandSession):
 
     def report_outages(self, client: RpcClient | AsyncRpcClient, activity: str) -> None:
         """Let the client say on standard error why it waits. All but quiet clients do so from the start."""
-        from etcdkit.cli.etcdctl.outage import OutageNotice
+        from etcdkit.cli.common.outage import OutageNotice
 
         limit_seconds = None if self.is_endless else self.command_seconds
-        client.on_attempt = OutageNotice(activity, self.dial_seconds, limit_seconds=limit_seconds).note
+        OutageNotice(activity, self.dial_seconds, limit_seconds=limit_seconds).follow(client)
 
     def ssl_context(self, side: str = "") -> ssl.SSLContext | None:
         """Return the TLS settings of the flags whose names begin with `side`, or None without TLS."""

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from threading import Event, Thread
 from typing import Final
 
-from etcdkit.cli.etcdctl.outage import QUIET_SECONDS, OutageNotice
+from etcdkit.cli.common.outage import QUIET_SECONDS, OutageNotice
 from etcdkit.cli.etcdctl2.client import ClientV2
 
 PERIOD_SECONDS: Final = 15.0

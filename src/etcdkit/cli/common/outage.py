@@ -29,7 +29,7 @@ _SCHEME_HINT: Final = "; if it uses TLS, write https://"
 
 
 class OutageNotice:
-    """Names each new reason of an outage, and repeats the last one once a minute. `note` is a client's `on_attempt`.
+    """Names each new reason of an outage, and repeats the last one once a minute.
 
     Without `limit_seconds`, a cluster that has never answered is reported after `dial_seconds`.
     """

@@ -5,7 +5,7 @@ import ssl
 import pytest
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError, NoLeader
-from etcdkit.cli.etcdctl.outage import REASONS_MAX, OutageNotice
+from etcdkit.cli.common.outage import REASONS_MAX, OutageNotice
 from etcdkit.client.rpc.client import RpcClient
 
 
