@@ -7,6 +7,7 @@ import ast
 import inspect
 import re
 import shutil
+import socket
 from pathlib import Path
 
 import pytest
@@ -240,8 +241,9 @@ def only_a_learner_is_left(operator):
     [voter] = operator.members
     learner = operator.start_learner()
     voter.clear()
-    advice = operator.ask("No endpoint lists the members (")
-    says(advice, "learners too")
+    says(operator.ask("No endpoint lists the members ("), "gone for good", "that are left to --endpoints, learners too")
+    advice = operator.ask("No endpoint lists the members (", voter, learner)
+    says(advice, "stop the others, learners too")
     operator.force(learner, flags_in(advice))
     operator.members[:] = [learner]
 
@@ -410,6 +412,22 @@ def test_critical_advice_works_word_for_word(state, tmp_path, monkeypatch):
         operator.put("key", "right-value")
         state(operator)
         operator.check_is_mended()
+
+
+@pytest.mark.parametrize("hangs", [False, True])
+def test_a_mistyped_port_is_no_reason_to_force_a_new_cluster(hangs):
+    """A member that was restarted without a quorum hangs."""
+    with socket.socket() as port:
+        port.bind(("127.0.0.1", 0))
+        if hangs:
+            port.listen()
+        with Client(f"127.0.0.1:{port.getsockname()[1]}", timeout=0.5) as client:
+
+            def has_right_advice():
+                [finding] = admin.diagnose(client).findings
+                return ("correct --endpoints" in finding.command, "--force" in finding.command) == (not hangs, hangs)
+
+            wait_until(has_right_advice)
 
 
 def calls_in(tree, name):

@@ -10,6 +10,11 @@ from etcdkit.base.ids import format_id
 
 # All removals come first: a wrong member must not pass its data on, and a stopped one may be missed for the quorum.
 REPLACE_MEMBERS: Final = "remove all wrong members from the cluster, move their data aside, and add them again"
+# A mistyped endpoint looks like a member that is down, so this has no step that could split a healthy cluster.
+FIND_MEMBERS: Final = (
+    "systemctl start etcd  # on the members; if they run, correct --endpoints and the flags for TLS. If they are gone "
+    "for good, add the members that are left to --endpoints, learners too"
+)
 _RESTORE: Final = (
     "etcdutl snapshot restore FILE --name=NAME --data-dir=DATA_DIR --initial-advertise-peer-urls=PEER_URL "
     "--initial-cluster=ALL_MEMBERS --initial-cluster-token=NEW_TOKEN --bump-revision=1000000000 --mark-compacted"

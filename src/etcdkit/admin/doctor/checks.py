@@ -88,8 +88,8 @@ def _describe_silence(facts: ClusterFacts) -> Finding:
         text = f"{', '.join(facts.leader_by_endpoint)} runs, but has no leader: it cannot reach a quorum."
         command = "systemctl start etcd  # on the other members; if they run, look at the network"
         return Finding(text, f"{command}. {RECOVER_QUORUM}", True)
-    # A member that has started without a quorum does not answer, either.
-    return Finding(f"No endpoint lists the members ({facts.list_error}).", _REGAIN_QUORUM, True)
+    command = _REGAIN_QUORUM if facts.may_have_survivor else advice.FIND_MEMBERS
+    return Finding(f"No endpoint lists the members ({facts.list_error}).", command, True)
 
 
 def check_commits(facts: ClusterFacts) -> Iterator[Finding]:

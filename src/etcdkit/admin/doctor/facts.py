@@ -107,6 +107,7 @@ class ClusterFacts:
     role_views: list[RoleView] = field(default_factory=list)  # several of a member, if the first ones differ
     list_error: str = ""  # why there are no members
     leader_by_endpoint: dict[str, bool] = field(default_factory=dict)  # then: whether their metrics show a leader
+    may_have_survivor: bool = False  # then: whether an endpoint hangs, or is a learner
     alarms: list[rpc.AlarmMember] | None = None  # None: no request that needs a quorum has succeeded
     expiries: dict[str, int] = field(default_factory=dict)  # of certificates that belong to no known member
     unchecked: dict[str, list[str]] = field(default_factory=dict)  # what could not be read, and the checks that need it

@@ -42,6 +42,7 @@ EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
 SYNC_PROBES: Final = 6
 # If the members list different roles, they are asked again: one may not have applied a promotion yet.
 ROLE_PAUSES_SECONDS: Final = (0.0, 0.2, 1.0)
+_NEEDS_VOTER: Final = "doctor needs the endpoint of a voter (--endpoints)"
 
 
 class Survey:
@@ -100,7 +101,13 @@ class Survey:
         lists = {each: found for each, found in lists.items() if each not in proxies}
         if not lists:
             _raise_if_refused(list(errors.values()), AuthFailed)
-            await asyncio.gather(*(self._read_without_list(each, is_proxy=each in proxies) for each in given))
+            if proxies:
+                raise ClusterRefused(f"{proxies[0]} is a gRPC proxy: {_NEEDS_VOTER}")
+            are_learners = await asyncio.gather(*map(self._read_without_list, given))
+            if all(are_learners):
+                raise ClusterRefused(f"{given[0]} is a learner: {_NEEDS_VOTER}")
+            # A member that has started without a quorum accepts connections, but does not answer.
+            facts.may_have_survivor = any(are_learners) or any(_hangs(error) for error in errors.values())
             facts.list_error = "; ".join(f"{each}: {explain(error)}" for each, error in errors.items())
             return
         if len({found.header.cluster_id for found in lists.values()}) > 1:
@@ -121,21 +128,21 @@ class Survey:
             if Endpoint(each).address not in advertised:
                 facts.note_unchecked(f"the endpoint {each}: {explain(error)}", "members")
 
-    async def _read_without_list(self, endpoint: str, *, is_proxy: bool) -> None:
-        """Ask the metrics. A login needs a quorum, and the refusal of a learner of 3.5 looks like a timeout."""
+    async def _read_without_list(self, endpoint: str) -> bool:
+        """Ask the metrics, because a login needs a quorum. Return whether it is a learner."""
         try:
             metrics, _ = await asyncio.to_thread(
                 probes.read_metrics, endpoint, self._context, self._access.command_seconds
             )
         except NoMetrics:
             metrics = {}
-        if is_proxy or metrics.get("etcd_server_is_learner", {}).get(""):
-            kind = "a gRPC proxy" if is_proxy else "a learner"
-            raise ClusterRefused(f"{endpoint} is {kind}: doctor needs the endpoint of a voter (--endpoints)")
+        if metrics.get("etcd_server_is_learner", {}).get(""):  # In 3.5, its refusal looks like a timeout.
+            return True  # It may name a leader that is long gone.
         if "etcd_server_has_leader" in metrics:
             self._facts.leader_by_endpoint[endpoint] = bool(metrics["etcd_server_has_leader"].get(""))
         if self._facts.wants("certificates") and self._uses_tls(endpoint):  # an expired one may be the cause
             self._facts.expiries |= await self._read_served_certificate(endpoint)
+        return False
 
     def _read_own_certificates(self) -> None:
         for flag in ("cert", "cacert"):
@@ -367,6 +374,10 @@ class Survey:
 
     def _uses_tls(self, url: str) -> bool:
         return Endpoint(url).uses_tls(self._context is not None)
+
+
+def _hangs(error: EtcdError) -> bool:
+    return error.reason.startswith(("no answer in time", "i/o timeout"))
 
 
 def _are_comparable(members: list[MemberFacts]) -> bool:
