@@ -29,7 +29,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.certificate_expiry import find_bundle_expiry, find_first_expiry
-from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.log import log_error, log_info, log_warn
 from etcdkit.base.pem import PemFile
 from etcdkit.base.x509 import CLIENT_AUTH, X509Fields, find_namesakes, read_certificates
 from etcdkit.transport.dial.chains import WRONG_PURPOSE, read_chains
@@ -199,16 +199,33 @@ class Credentials:
             # The certificates of the clients are probably made like this side's own.
             is_odd = any(own.lacks_digital_signature for own in read_certificates(pair.cert.content)[:1])
             if is_odd or self._has_seen_odd_usage or (authorities and find_namesakes(authorities.content)):
-                from etcdkit.transport.tls.lenient import LenientContext  # the library is large
-
-                log_info(self._log, "using pyOpenSSL to verify clients as upstream does", cert_file=pair.cert.path)
-                return LenientContext(context, pair, authorities, self._alpn)
+                if lenient := self._make_lenient(context, pair, authorities):
+                    return lenient
             trust(context, authorities)
             context.verify_mode = ssl.CERT_REQUIRED
         load_key_pair(context, pair.cert, pair.key, b"")
         context.set_alpn_protocols(self._alpn)
         # As in Go: one session ticket is enough for a client that reconnects.
         context.num_tickets = 1
+        return context
+
+    def _make_lenient(self, model: ServerContext, pair: KeyPair, authorities: PemFile | None) -> LenientContext | None:
+        """Return None if the installed pyOpenSSL does not work. `ssl` then serves all clients that it accepts."""
+        try:
+            from etcdkit.transport.tls import lenient, lenient_check  # the library is large
+
+            lenient_check.check_library()
+            context = lenient.LenientContext(model, pair, authorities, self._alpn)
+        except Exception as error:
+            log_error(
+                self._log,
+                "pyOpenSSL does not work; client certificates that only upstream accepts are refused",
+                cert_file=pair.cert.path,
+                error=f"{type(error).__name__}: {error}",
+                advice="upgrade etcdkit, or install an earlier pyOpenSSL; then restart",
+            )
+            return None
+        log_info(self._log, "using pyOpenSSL to verify clients as upstream does", cert_file=pair.cert.path)
         return context
 
     def _make_client(self, pair: KeyPair | None, authorities: PemFile | None, alpn: Sequence[str]) -> ClientContext:
