@@ -10,9 +10,8 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, settings
 
-from etcdkit.transport.http2.choice import find_binding_fault
 from tests import parts
-from tests.clients.machine import need_namespaces, need_program
+from tests.clients.machine import need_binding, need_compiler, need_namespaces, need_program
 from tools.compiled import Compiled
 
 # The same commit sees the same examples, unless ETCDKIT_NEW_EXAMPLES is set.
@@ -60,6 +59,10 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         for what in mark.args:
             if what == "namespaces":
                 need_namespaces()
+            elif what == "binding":
+                need_binding()
+            elif what == "cc":
+                need_compiler()
             else:
                 need_program(what)
 
@@ -80,8 +83,8 @@ def reset_shared_server(request: pytest.FixtureRequest) -> None:
 @pytest.fixture(params=["nghttp2", "h2"])
 def http2(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     """Run the test with each HTTP/2 implementation of the client. Not through the variable: members inherit it."""
-    if request.param == "nghttp2" and (fault := find_binding_fault()):
-        pytest.skip(f"needs the binding to libnghttp2: {fault}")
+    if request.param == "nghttp2":
+        need_binding()
     monkeypatch.setattr("etcdkit.transport.http2.client.choose_implementation", lambda: request.param)
     return request.param
 

@@ -16,6 +16,7 @@ from typing import Final, NoReturn
 
 import pytest
 
+from etcdkit.transport.http2.choice import find_binding_fault
 from tests.patience import INSTALL_SECONDS, PATIENCE_SECONDS
 from tests.reference import REPOSITORY
 from tools import releases
@@ -50,6 +51,18 @@ def need_program(name: str) -> None:
     """Skip the test if that program is not on the PATH."""
     if not shutil.which(name):
         lack(name, "it is not on the PATH (`make dev` names its package)")
+
+
+def need_compiler() -> None:
+    """Skip the test if `cc` is missing, or the headers of the C library."""
+    if not (shutil.which("cc") and _runs(["cc", "-E", "-include", "stdlib.h", "-x", "c", os.devnull])):
+        lack("compiler", "there is no C compiler (`make dev` names its packages)")
+
+
+def need_binding() -> None:
+    """Skip the test if the binding to libnghttp2 is not built, so that members run on h2."""
+    if fault := find_binding_fault():
+        lack("binding", f"{fault} (`make dev` names the packages that compile it)")
 
 
 def lack(what: str, reason: str) -> NoReturn:

@@ -10,6 +10,8 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
+from tests.clients.machine import need_compiler
+
 SYNC_MS: Final = int(os.environ.get("ETCDKIT_SYNC_MS") or 0)
 SOURCE: Final = Path(__file__).with_suffix(".c")
 
@@ -20,6 +22,7 @@ def slow_disk(folder: Path, sync_ms: int = SYNC_MS) -> dict[str, str]:
         return {}
     library = folder / "slow_disk.so"
     if not library.exists():
+        need_compiler()
         subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", str(library), str(SOURCE)], check=True)
     return {"LD_PRELOAD": str(library), "SLOW_DISK_MS": str(sync_ms)}
 

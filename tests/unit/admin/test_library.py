@@ -25,7 +25,7 @@ class Saved(admin.AdminLog):
             self.event.set()
 
 
-@pytest.mark.parametrize("is_ours", [True, False])
+@pytest.mark.parametrize("is_ours", [pytest.param(True, marks=pytest.mark.needs("binding")), False])
 def test_a_program_saves_stops_restores_and_examines(is_ours, tmp_path, capfd):
     executable = "" if is_ours else str(reference_binary("etcd"))
     folder, log, stop = tmp_path / "archives", Saved(), threading.Event()

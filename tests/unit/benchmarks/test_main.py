@@ -39,7 +39,7 @@ def processes_below(folder: Path) -> list[str]:
     return found
 
 
-@pytest.mark.needs("h2load")
+@pytest.mark.needs("h2load", "binding")
 def test_a_quick_run_measures_both_and_prints_every_row(tmp_path: Path) -> None:
     """By h2load, by our own client, with tokens, over TLS, a cluster, watchers: all that can go wrong here."""
     only = "distinct-1x1,auth-jwt,tls-range,cluster-put-100x1,watch-100-streams,v2-wait"
@@ -66,7 +66,7 @@ def test_a_quick_run_measures_both_and_prints_every_row(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.needs("h2load")
+@pytest.mark.needs("h2load", "binding")
 def test_a_terminated_run_ends_what_it_started(tmp_path: Path) -> None:
     process = subprocess.Popen(
         command(tmp_path, "--only=put-100x10"), cwd=REPOSITORY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT

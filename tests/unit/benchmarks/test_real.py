@@ -7,7 +7,6 @@ import shutil
 import pytest
 
 from benchmarks import catalogue, manual, pictures, report
-from benchmarks.clients.paced import plan
 from benchmarks.clients.protocol import PacedJob
 from benchmarks.distance import Distance
 from benchmarks.member import OUR_FLAGS_VARIABLE, Contender, member_command
@@ -17,7 +16,10 @@ from benchmarks.runner import Result, Run
 from benchmarks.scenario import Sample, Workbench
 
 
+@pytest.mark.needs("binding")
 def test_the_paced_load_is_what_the_docs_say():
+    from benchmarks.clients.paced import plan
+
     job = PacedJob(addresses=[], tls_files=[], connections=60, requests_per_second=200, requests=3_000)
     warm_up, measured = plan(job)
     sizes = [len(request.message) for request in measured if request.path == TXN_PATH]
