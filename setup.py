@@ -6,6 +6,8 @@
 On Windows, and without a compiler or libnghttp2, pip builds neither: HTTP/2 then runs on h2, which is slower.
 ETCDKIT_NO_EXTENSIONS=1 forces that. tools/setup.sh sets it, and compiles in a step of its own, which keeps its results.
 ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/internals/design.md.
+
+This file is also the build backend: that of setuptools, except that it asks only for the compilers that will run.
 """
 
 import os
@@ -17,7 +19,7 @@ import tomllib
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from setuptools import Extension, setup
+from setuptools import Extension, build_meta, setup
 from setuptools.command.build_ext import build_ext
 
 # pip also runs this file to read the metadata and to pack the sources. These need no extensions, which take a minute.
@@ -53,9 +55,25 @@ def find_missing_packages() -> list[str]:
     return [package for header, package in HEADERS.items() if not finds(f"#include <{header}>\n")]
 
 
+def wants_extensions() -> bool:
+    return not os.environ.get("ETCDKIT_NO_EXTENSIONS") and sys.platform != "win32"
+
+
+def wants_mypyc() -> bool:
+    return (os.environ.get("ETCDKIT_PURE") or os.environ.get("ETCDPY_PURE") or "0") == "0"
+
+
+def get_requires_for_build_wheel(config_settings: object = None) -> list[str]:
+    """Return the packages that the installer adds to the build's environment."""
+    if not wants_extensions() or find_missing_packages():
+        return []
+    groups: dict[str, list[str]] = tomllib.loads(Path("pyproject.toml").read_text())["dependency-groups"]
+    return groups["cython"] + (groups["mypyc"] if wants_mypyc() else [])
+
+
 def should_compile() -> bool:
     """Return whether to build the extensions. Exit if `build_ext` asks for them, and they cannot be built."""
-    if not BUILDING.intersection(sys.argv) or os.environ.get("ETCDKIT_NO_EXTENSIONS") or sys.platform == "win32":
+    if not BUILDING.intersection(sys.argv) or not wants_extensions():
         return False
     if missing := find_missing_packages():
         reason = f"etcdkit's server cannot be compiled: this machine lacks (Debian's names) {' '.join(missing)}"
@@ -74,10 +92,11 @@ def make_extensions() -> list[Extension]:
         libraries=["nghttp2"],
         include_dirs=nghttp2_folders("include"),
         library_dirs=nghttp2_folders("lib"),
-        extra_compile_args=["-O2"],
+        # CFLAGS replaces Python's own flags, and may lack a level. Debug information would slow down the build.
+        extra_compile_args=[] if "-O" in os.environ.get("CFLAGS", "") else ["-O2", "-g0"],
     )
     extensions: list[Extension] = cythonize([nghttp2], language_level=3)
-    if (os.environ.get("ETCDKIT_PURE") or os.environ.get("ETCDPY_PURE") or "0") != "0":
+    if not wants_mypyc():
         return extensions
 
     from mypyc.build import mypycify
@@ -137,8 +156,17 @@ class BuildChanged(build_ext):
         return os.path.getsize(source)
 
 
-setup(
-    ext_modules=make_extensions() if should_compile() else [],
-    cmdclass={"build_ext": BuildChanged},
-    options={"build_ext": {"parallel": os.cpu_count() or 1}},
-)
+# The backend's other hooks. Those of setuptools run this file as a script.
+get_requires_for_build_editable = get_requires_for_build_wheel
+prepare_metadata_for_build_wheel = build_meta.prepare_metadata_for_build_wheel
+prepare_metadata_for_build_editable = build_meta.prepare_metadata_for_build_editable
+build_wheel = build_meta.build_wheel
+build_editable = build_meta.build_editable
+build_sdist = build_meta.build_sdist
+
+if __name__ == "__main__":
+    setup(
+        ext_modules=make_extensions() if should_compile() else [],
+        cmdclass={"build_ext": BuildChanged},
+        options={"build_ext": {"parallel": os.cpu_count() or 1}},
+    )

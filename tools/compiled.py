@@ -1,7 +1,7 @@
 """The modules that mypyc compiles (tools/compiled.toml), and whether the build is up to date.
 
     python tools/compiled.py digest     print what names the sources, as they are now
-    python tools/compiled.py requirements    print the packages that a build needs
+    python tools/compiled.py requirements GROUP...    print the packages that a build with `cython` or `mypyc` needs
     python tools/compiled.py remove     take away what was compiled: the .py files run
     python tools/compiled.py note       remember that what was compiled was made from the sources as they are now
 
@@ -108,8 +108,10 @@ def main(words: list[str]) -> int:
     match words:
         case ["digest"]:
             print(compiled.digest())
-        case ["requirements"]:
-            print(*tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["build-system"]["requires"])
+        case ["requirements", *groups]:
+            project = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())
+            compilers = [package for group in groups for package in project["dependency-groups"][group]]
+            print(*project["build-system"]["requires"], *compilers)
         case ["remove"]:
             compiled.remove()
         case ["note"]:

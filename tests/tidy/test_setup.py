@@ -1,4 +1,4 @@
-"""tools/setup.sh: each step runs only if it is needed. setup.py: it says what a build lacks."""
+"""tools/setup.sh: each step runs only if it is needed. setup.py: it says what a build lacks, and needs."""
 
 from __future__ import annotations
 
@@ -7,45 +7,81 @@ import runpy
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
 
+from tests.patience import PATIENCE_SECONDS
 from tools.compiled import REPOSITORY
 
 # In place of each Python: records installations and builds, and does to the files what the real steps do.
-RECORDER = """#!/bin/sh
+RECORDER = """
 case "$*" in
   *"import pip") [ ! -f no-pip ] ;;
-  "-m ensurepip") rm no-pip && echo pip >>steps ;;
-  *"install --editable"*) echo libraries >>steps ;;
+  "-m ensurepip"*) [ ! -f no-ensurepip ] && rm no-pip && echo pip >>steps ;;
+  *"install pip") exit 1 ;;
+  *get_path*) echo include ;;
+  *"pip-1.whl/pip install"*) rm ../../no-pip && echo pip-from-debian >>../../steps ;;
+  *"install --editable"*)
+    if [ -f no-wheel ] && [ -f no-header ]; then echo libraries-failed >>steps; exit 1; fi
+    echo libraries >>steps ;;
   *"venv --without-pip"*) mkdir -p .venv/build/bin && cp "$0" .venv/build/bin/python ;;
+  *"compiled.py requirements"*) shift 2; echo "$@" ;;
+  *"build/bin/python install"*) shift 7; echo "$@" >>downloads ;;
   *build_ext*) [ "$ETCDKIT_PURE" = 1 ] && echo binding >>steps || echo mypyc >>steps ;;
   *"compiled.py digest") cat hot.py ;;
   *"compiled.py remove") rm -f build/compiled-sources.sha256 ;;
   *"compiled.py note") mkdir -p build && touch build/compiled-sources.sha256 ;;
 esac
 """
+# It installs only once pip has begun, so a script that runs them in turn does not get its header.
+APT = f"""
+case "$*" in
+  install*) timeout {PATIENCE_SECONDS} sh -c 'until grep -q libraries steps; do sleep 0.01; done' &&
+    [ ! -f no-network ] && rm -f no-header && echo apt >>steps ;;
+  *download*) touch python3-pip-whl_1_all.deb ;;
+esac
+"""
+PROGRAMS = {
+    "python": RECORDER,
+    "apt-get": APT,
+    "dpkg-deb": "mkdir -p usr/share/python-wheels && touch usr/share/python-wheels/pip-1.whl",
+    "id": "[ -f is-root ] && echo 0 || echo 1000",
+    "cc": "[ ! -f no-compiler ] && { [ ! -f no-header ] || ! grep -q nghttp2; }",
+}
 
 
 @pytest.fixture
-def set_up(tmp_path: Path):
-    """Run the script in a checkout without sources; return the steps that it took, and whether it says "uncompiled"."""
+def run_script(tmp_path: Path):
+    """Run the script in a checkout without sources. Files such as `no-header` say what the machine lacks."""
+    programs = tmp_path / ".venv" / "bin"
+    programs.mkdir(parents=True)
     (tmp_path / "tools").mkdir()
-    (tmp_path / ".venv" / "bin").mkdir(parents=True)
     (tmp_path / "hot.py").write_text("1")
     shutil.copy(REPOSITORY / "tools" / "setup.sh", tmp_path / "tools")
-    python = tmp_path / ".venv" / "bin" / "python"
-    python.write_text(RECORDER)
-    python.chmod(0o755)
+    for name, script in PROGRAMS.items():
+        (programs / name).write_text(f"#!/bin/sh\n{script}")
+        (programs / name).chmod(0o755)
+
+    def run(want: str, **variables: str) -> subprocess.CompletedProcess[str]:
+        (tmp_path / "steps").write_text("")
+        environment = {"PATH": f"{programs}:{os.defpath}", "PYTHON": "python", "CC": "cc", **variables}
+        command = [tmp_path / "tools" / "setup.sh", want]
+        return subprocess.run(command, env=environment, check=False, capture_output=True, text=True)
+
+    return run
+
+
+@pytest.fixture
+def set_up(run_script, tmp_path: Path):
+    """Return the steps that the script took, and whether it says "uncompiled" or "h2"."""
 
     def run(want: str, **variables: str) -> list[str]:
-        (tmp_path / "steps").write_text("")
-        environment = {name: value for name, value in os.environ.items() if not name.endswith("_PURE")}
-        environment |= variables | {"PYTHON": str(python)}
-        command = [tmp_path / "tools" / "setup.sh", want]
-        said = subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stderr
-        return sorted((tmp_path / "steps").read_text().split()) + ["uncompiled"] * ("`make build`" in said)
+        done = run_script(want, **variables)
+        assert done.returncode == 0, done.stderr
+        notes = ["uncompiled"] * ("`make build`" in done.stderr) + ["h2"] * ("run on h2" in done.stderr)
+        return sorted((tmp_path / "steps").read_text().split()) + notes
 
     return run
 
@@ -77,38 +113,90 @@ def test_pure_python_is_remembered_until_it_is_turned_off(set_up) -> None:
     assert set_up("dev", ETCDPY_PURE="1") == ["binding", "uncompiled"]
 
 
-@pytest.mark.parametrize("has_compiler", [False, True])
-def test_all_missing_packages_are_named_at_once(tmp_path, has_compiler):
-    for name in ("bash", "dirname", "id"):
-        (tmp_path / name).symlink_to(shutil.which(name))
-    if has_compiler:  # one that finds no header
-        (tmp_path / "cc").symlink_to(shutil.which("false"))
+def test_mypy_is_downloaded_only_when_it_compiles(set_up, tmp_path):
+    set_up("run")
+    assert (tmp_path / "downloads").read_text() == "cython\n"
 
-    script = REPOSITORY / "tools/setup.sh"
-    done = subprocess.run([script], env={"PATH": tmp_path}, capture_output=True, text=True, check=False)
-
-    packages = "libc6-dev libnghttp2-dev python3 python3-venv python3-dev"
-    assert done.returncode == 1
-    assert done.stderr.endswith(f"install {packages}\n" if has_compiler else f"install gcc {packages}\n")
+    set_up("dev")
+    assert (tmp_path / "downloads").read_text() == "cython\ncython mypyc\n"
 
 
-def test_a_mistyped_python_is_named():
-    environment = os.environ | {"PYTHON": "pyhton3"}
-    done = subprocess.run([REPOSITORY / "tools/setup.sh"], env=environment, capture_output=True, text=True, check=False)
+@pytest.mark.parametrize("lack", ["no-compiler", "no-header"])
+def test_it_goes_on_without_compiling_and_compiles_once_it_can(set_up, tmp_path, lack):
+    (tmp_path / lack).touch()
+    assert set_up("run") == ["libraries", "h2"]
+    assert set_up("dev") == ["libraries", "h2"]
+    assert not (tmp_path / "downloads").exists()
+
+    (tmp_path / lack).unlink()
+    assert set_up("run") == ["binding", "uncompiled"]
+
+
+def test_without_a_compiler_a_build_stays_until_it_is_stale(set_up, tmp_path):
+    set_up("dev")
+    (tmp_path / "no-compiler").touch()
+    assert set_up("dev") == []
+
+    (tmp_path / "hot.py").write_text("2")
+    assert set_up("dev") == ["h2"]
+    assert not (tmp_path / "build/compiled-sources.sha256").exists()
+
+
+@pytest.mark.parametrize(
+    ("lack", "packages"), [("no-compiler", "gcc libc6-dev python3-dev libnghttp2-dev"), ("no-header", "libnghttp2-dev")]
+)
+def test_a_build_that_is_asked_for_fails_and_names_all_missing_packages(run_script, tmp_path, lack, packages):
+    (tmp_path / lack).touch()
+
+    done = run_script("run", ETCDKIT_PURE="0")
+
+    assert done.returncode == 1 and done.stderr.endswith(f"sudo apt-get install {packages}\n")
+
+
+@pytest.mark.parametrize(
+    ("other_lack", "steps"),
+    [
+        ("nothing", ["apt", "binding", "libraries", "uncompiled"]),
+        ("no-wheel", ["apt", "binding", "libraries", "libraries-failed", "uncompiled"]),
+        ("no-network", ["libraries", "h2"]),
+    ],
+)
+def test_root_installs_debians_packages_beside_pythons(set_up, tmp_path, other_lack, steps):
+    for name in ("is-root", "no-header", other_lack):
+        (tmp_path / name).touch()
+
+    assert set_up("run") == steps
+
+
+def test_libraries_that_cannot_be_installed_end_it(run_script, tmp_path):
+    for name in ("no-header", "no-wheel"):
+        (tmp_path / name).touch()
+
+    assert run_script("run").returncode == 1
+
+
+def test_a_python_without_ensurepip_gets_debians_pip_without_root(set_up, tmp_path):
+    for name in ("no-pip", "no-ensurepip"):
+        (tmp_path / name).touch()
+
+    assert set_up("run") == ["binding", "libraries", "pip-from-debian", "uncompiled"]
+    assert not (tmp_path / ".venv/apt").exists()
+
+
+def test_a_mistyped_python_is_named(run_script):
+    done = run_script("run", PYTHON="pyhton3")
 
     assert (done.returncode, done.stderr) == (1, "PYTHON=pyhton3: there is no such program\n")
 
 
-def test_headers_are_looked_for_with_cppflags(tmp_path):
-    for name in ("bash", "dirname", "id", "cc"):
-        (tmp_path / name).symlink_to(shutil.which(name))
+@pytest.mark.needs("cc")
+def test_headers_are_looked_for_with_cppflags(run_script, tmp_path):
     (tmp_path / "my headers/nghttp2").mkdir(parents=True)
     (tmp_path / "my headers/nghttp2/nghttp2.h").touch()
 
-    environment = {"PATH": tmp_path, "CPPFLAGS": f"-nostdinc -I'{tmp_path}/my headers'"}
-    done = subprocess.run([REPOSITORY / "tools/setup.sh"], env=environment, capture_output=True, text=True, check=False)
+    done = run_script("run", CC=shutil.which("cc"), CPPFLAGS=f"-nostdinc -I'{tmp_path}/my headers'")
 
-    assert done.stderr.endswith("install libc6-dev python3 python3-venv python3-dev\n")
+    assert "sudo apt-get install libc6-dev python3-dev\n" in done.stderr
 
 
 def test_other_flags_build_again(set_up):
@@ -119,6 +207,7 @@ def test_other_flags_build_again(set_up):
     assert set_up("run", LDFLAGS="-L/a", CPPFLAGS="-I/a") == ["binding", "uncompiled"]
 
 
+@pytest.mark.needs("binding")
 def test_only_the_c_files_that_have_changed_are_compiled(tmp_path: Path) -> None:
     pytest.importorskip("setuptools")
     toy = '[Extension("toy", ["a.c", "b.c"], depends=["both.h"])]'
@@ -173,8 +262,6 @@ def test_on_macos_the_compiler_is_told_where_homebrew_has_libnghttp2(tmp_path, m
     compiler.chmod(0o755)
     monkeypatch.setenv("CC", str(compiler))
     monkeypatch.setenv("HOMEBREW_PREFIX", str(tmp_path))
-    monkeypatch.setattr("setuptools.setup", lambda **settings: None)
-    monkeypatch.setattr(sys, "argv", ["setup.py"])
     names = runpy.run_path(str(REPOSITORY / "setup.py"))
     assert names["find_missing_packages"]() == ["libnghttp2-dev"]
 
@@ -182,3 +269,30 @@ def test_on_macos_the_compiler_is_told_where_homebrew_has_libnghttp2(tmp_path, m
 
     assert names["find_missing_packages"]() == []
     assert names["nghttp2_folders"]("lib") == [f"{tmp_path}/lib"]
+
+
+@pytest.mark.parametrize(
+    ("variables", "wanted"),
+    [
+        ({}, ["Cython", "mypy", "types-protobuf"]),
+        ({"ETCDKIT_PURE": "1"}, ["Cython"]),
+        ({"ETCDKIT_NO_EXTENSIONS": "1"}, []),
+        ({"CC": "false"}, []),
+    ],
+)
+def test_a_build_asks_only_for_the_compilers_that_it_runs(variables, wanted, tmp_path, monkeypatch):
+    compiler = tmp_path / "cc"
+    compiler.symlink_to(shutil.which("true"))
+    monkeypatch.chdir(REPOSITORY)
+    for name, value in ({"CC": str(compiler), "ETCDKIT_PURE": "0", "ETCDKIT_NO_EXTENSIONS": ""} | variables).items():
+        monkeypatch.setenv(name, value)
+    backend = runpy.run_path("setup.py")
+
+    for hook in ("get_requires_for_build_wheel", "get_requires_for_build_editable"):
+        assert [pin.partition("==")[0] for pin in backend[hook]()] == wanted
+
+
+def test_mypyc_is_the_mypy_of_make_check():
+    settings = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())
+
+    assert set(settings["dependency-groups"]["mypyc"]) <= set(settings["project"]["optional-dependencies"]["dev"])
