@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Fills dist/: the sources, a wheel for each version of Python that is at hand, and a py3-none-any wheel with the client
-# and etcdctl for all other systems. `make wheels` calls it.
+# Fills dist/: the sources, a wheel for each version of Python that is at hand, and a py3-none-any wheel, which runs on
+# h2, for all other systems. `make wheels` calls it.
 #
 #   tools/build_wheels.sh                             python3.11 to python3.15, as far as they are on the PATH
 #   PYTHONS="/opt/3.12/bin/python3 python3.13" ...    these interpreters instead
@@ -32,7 +32,6 @@ trap 'rm -rf "$raw"' EXIT
 rm -rf "$dist"/etcdkit-*
 # Packing compiles nothing: setuptools is enough.
 python -m build --sdist --no-isolation --skip-dependency-check --outdir "$dist" . >"$raw/log" || { cat "$raw/log"; exit 1; }
-ETCDKIT_NO_EXTENSIONS=1 python -m pip wheel -q --no-deps --no-build-isolation --wheel-dir "$dist" "$dist"/etcdkit-*.tar.gz
 for python in $pythons; do
   echo "building for $("$python" -V): a few minutes"
   # From the packed sources, so that nothing of the checkout can slip in.
@@ -43,4 +42,5 @@ for python in $pythons; do
   auditwheel repair --wheel-dir "$dist" "$raw"/*.whl >"$raw/log" 2>&1 || { cat "$raw/log"; exit 1; }
   rm "$raw"/*.whl
 done
+ETCDKIT_NO_EXTENSIONS=1 python -m pip wheel -q --no-deps --no-build-isolation --wheel-dir "$dist" "$dist"/etcdkit-*.tar.gz
 ls -sh "$dist"

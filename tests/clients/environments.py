@@ -38,6 +38,11 @@ def python_with_client(name: str) -> str:
     return str(python_environment(name, *CLIENT_REQUIREMENTS[name]) / "bin/python")
 
 
+def uv_folder() -> Path:
+    """Return the folder with the installer `uv`."""
+    return python_environment("uv", "uv==0.13.8") / "bin"
+
+
 def python_environment(name: str, *requirements: str) -> Path:
     """Return the folder of a virtual environment that holds `requirements`; its programs are in bin/."""
     folder = FOLDER / name

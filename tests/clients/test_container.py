@@ -10,6 +10,7 @@ import os
 import pwd
 import shutil
 import subprocess
+import sys
 import sysconfig
 import tempfile
 import venv
@@ -104,9 +105,11 @@ def finish_image(folder: Path) -> dict[str, str]:
 def run_installation(folder: Path, **variables: str) -> subprocess.CompletedProcess[str]:
     copy_sources(folder)
     (install,) = [step for step in instructions("RUN") if "pip install" in step]
-    # Without what only costs time here: an image wants no cache, and bytecode for every start.
+    # Without what only costs time here: an image wants no cache, a pip of its own, and bytecode for every start.
+    install = install.replace("--no-cache-dir", "").replace("python -m venv", '"$0" -m venv --without-pip')
+    install = install.replace(f"{PROGRAMS}/bin/pip", f'"$0" -m pip --python {PROGRAMS}/bin/python')
     return subprocess.run(
-        ["/bin/sh", "-c", here(install, folder).replace("--no-cache-dir", "")],
+        ["/bin/sh", "-c", here(install, folder), sys.executable],
         capture_output=True,
         text=True,
         env={**os.environ, **QUICK_INSTALL, "ETCDKIT_PURE": "1", **variables},
@@ -121,6 +124,7 @@ def test_the_image_is_not_built_without_the_binding(tmp_path: Path) -> None:
     assert done.returncode and "No module named 'etcdkit.transport.http2._nghttp2'" in done.stderr
 
 
+@pytest.mark.needs("binding")
 def test_the_steps_of_the_image(tmp_path: Path) -> None:
     done = run_installation(tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -1,6 +1,6 @@
 """The ways to install the pytest plugin in docs/develop/testing.md, typed in a project that pins an old uvicorn.
 
-A wheel stands for the git URL, so that it is built once; test_wheels.py installs from git.
+A wheel stands for the git URL, so that it is built once; test_install.py installs from git.
 """
 
 import os
@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from etcdkit.base.version import RELEASE
-from tests.clients.environments import python_environment
+from tests.clients.environments import uv_folder
 from tests.clients.test_wheels import run
 from tests.e2e.page_blocks import read_blocks, shell_blocks
 from tests.reference import REPOSITORY, reference_binary
@@ -64,11 +64,6 @@ def type_in_project(wheel, tmp_path):
     return type_in
 
 
-@pytest.fixture
-def uv_folder():
-    return python_environment("uv", "uv==0.13.8") / "bin"
-
-
 def test_pip_with_upstream_on_the_path(type_in_project):
     upstream = reference_binary("etcd")
     before = '"$PYTHON" -m venv .venv; . .venv/bin/activate; pip install -q uvicorn==0.40.0\n'
@@ -78,19 +73,19 @@ def test_pip_with_upstream_on_the_path(type_in_project):
     assert f"\netcd: upstream etcd 3.5.1, {upstream}\n" in printed
 
 
-def test_uv(type_in_project, uv_folder, tmp_path):
-    printed = type_in_project(shell_blocks(PAGE, "Installation")[1], uv_folder, tmp_path / "bin")
+def test_uv(type_in_project, tmp_path):
+    printed = type_in_project(shell_blocks(PAGE, "Installation")[1], uv_folder(), tmp_path / "bin")
 
     assert f"\netcd: etcdkit {RELEASE}, {tmp_path}/bin/etcd\n" in printed
 
 
-def test_the_commands_of_the_github_job(type_in_project, uv_folder, tmp_path):
+def test_the_commands_of_the_github_job(type_in_project, tmp_path):
     (workflow,) = [block.text for block in read_blocks() if block.place == f"yaml {PAGE}: Installation"]
     commands = [step["run"] for step in yaml.safe_load(workflow)["jobs"]["test"]["steps"] if "run" in step]
     before = f'uv add --dev pytest "etcdkit @ {URL}"; touch "$GITHUB_PATH"\n'
     # What a runner does between two steps.
     between = '\nfor folder in $(cat "$GITHUB_PATH"); do PATH=$folder:$PATH; done\n'
 
-    printed = type_in_project(before + between.join(commands), uv_folder)
+    printed = type_in_project(before + between.join(commands), uv_folder())
 
     assert f"\netcd: etcdkit {RELEASE}, {tmp_path}/bin/etcd\n" in printed
