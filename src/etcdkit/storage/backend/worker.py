@@ -70,9 +70,7 @@ class Worker:
         if error is None:
             return result
         if isinstance(error, (lmdb.Error, OSError)):
-            failure = StorageError(f"backend: {error}")
-            failure.__cause__ = error  # The backend recognizes corruption by it, and mypyc ignores `raise ... from`.
-            raise failure
+            raise StorageError(f"backend: {error}") from error  # The backend recognizes corruption by the cause.
         raise error
 
     def close(self) -> None:
