@@ -103,7 +103,7 @@ def test_the_extra_has_the_libraries_that_are_looked_for() -> None:
     declared = {line.partition(">")[0].partition("[")[0] for line in project["optional-dependencies"]["server"]}
     installed = packages_distributions()
     assert {name.replace("_", "-") for library in SERVER_LIBRARIES for name in installed[library]} == declared
-    assert [line.partition(">")[0] for line in project["dependencies"]] == ["protobuf", "h2"]
+    assert [line.partition(">")[0] for line in project["dependencies"]] == ["protobuf", "h2", "hpack"]
 
 
 @pytest.mark.parametrize("program", ["etcd", "etcdutl"])

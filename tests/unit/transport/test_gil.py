@@ -15,6 +15,8 @@ from tests.unit.transport.pair import Wire
 from tests.unit.transport.test_turns import PATH, Served, opened_calls, slow, some
 
 CHUNKED_HEAD = b"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
+# On h2, even a few frames can use up a turn.
+FAST_PARSER = pytest.mark.needs("binding")
 
 
 @pytest.fixture
@@ -47,14 +49,14 @@ def test_a_thread_runs_while_a_connection_uses_every_turn(no_forced_switches):
     assert not was_starved
 
 
-@pytest.mark.parametrize(("count", "yields"), [(1, False), (2, True)])
+@pytest.mark.parametrize(("count", "yields"), [pytest.param(1, False, marks=FAST_PARSER), (2, True)])
 def test_slow_calls_yield_only_if_more_are_waiting(sleeps, count, yields):
     Served(UnaryMethod(slow([]))).session.data_received(some(requests(PATH, b""), count))
 
     assert bool(sleeps) == yields
 
 
-@pytest.mark.parametrize(("count", "yields"), [(10, False), (10_000, True)])
+@pytest.mark.parametrize(("count", "yields"), [pytest.param(10, False, marks=FAST_PARSER), (10_000, True)])
 def test_only_long_parsing_of_http2_yields(sleeps, count, yields):
     Served(UnaryMethod(slow([]))).session.data_received(opened_calls(count))
 

@@ -38,6 +38,7 @@ def test_get_brings_in_only_what_it_needs() -> None:
     assert not {name for name in modules if name.startswith(("etcdkit.server", "etcdkit.state", "etcdkit.storage"))}
 
 
+@pytest.mark.needs("binding")  # h2 imports logging
 def test_a_get_from_an_ip_address_imports_nothing_for_names_or_tls() -> None:
     with EtcdServer() as server:
         modules = imported_by(
