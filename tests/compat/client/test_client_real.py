@@ -138,6 +138,7 @@ def test_watch_goes_on_after_the_server_came_back(tmp_path: Path) -> None:
         revision = client.kv.put(b"k", b"1").header.revision
         with client.watch(watch_request(b"k", start_revision=revision)) as watcher:
             one = watcher.read(PATIENCE_SECONDS)
+            client.kv.get(b"k")  # A single member of 3.5.1 answers a put before it writes its log; a read waits.
             first.kill()
             with _start(tmp_path, ports):
                 client.kv.put(b"k", b"2", timeout=PATIENCE_SECONDS)

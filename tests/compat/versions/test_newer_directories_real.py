@@ -11,7 +11,7 @@ from etcdkit.pb.rpc_pb2 import DowngradeRequest
 from tests.clients.machine import go_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import start_reference_etcd
+from tests.reference import read_page, start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 
 KEYS = 20
@@ -66,7 +66,8 @@ def test_a_directory_of_37_is_taken_over_after_two_downgrades(tmp_path):
         put_keys(member)
         downgrade(cluster, "3.7.4", "3.6")
         member.restart(binary=go_etcd("3.6.17") / "etcd", flags=["--downgrade-check-time=100ms"])
-        wait_until(lambda: "the cluster has been downgraded" in member.log_path.read_text())
+        # Upstream logs "the cluster has been downgraded" before it ends the job.
+        wait_until(lambda: read_page(f"{member.peer_url}/downgrade/enabled", timeout=PATIENCE_SECONDS)[1] == b"false")
         downgrade(cluster, "3.6.17", "3.5")
         member.restart(binary=ours_binary("etcd"), flags=[])
 

@@ -33,6 +33,7 @@ def make_directories(folder, binary):
     with start() as member, Client(member.endpoint, timeout=PATIENCE_SECONDS) as client:
         client.put("new", "1")
         client.put("newer", "1")
+        client.get("newer")  # A single member of 3.5.1 answers a put before it writes its log. A read waits for that.
         member.kill()
     shutil.copy(stopped / DB, running / DB)  # as if it was killed before its next commit
     return stopped, running.rename(behind)
