@@ -46,11 +46,16 @@ def bad_alerts(prometheus: Prometheus) -> set[tuple[str, str]]:
     return {(name, instance) for name, instance in prometheus.firing() if name not in OF_SPEED}
 
 
+def wait_alerts(prometheus: Prometheus, expected: set[tuple[str, str]]) -> None:
+    """A member that stalls for seconds misses its scrapes, and counts as down until it answers again."""
+    wait_until(lambda: bad_alerts(prometheus) == expected, lambda: f"{expected}, not {bad_alerts(prometheus)}")
+
+
 def test_alerts_and_panels(tmp_path: Path) -> None:
     program = need("prometheus", partial(find_program, "prometheus"))
     stop = threading.Event()
     with start_reference_cluster(
-        tmp_path, 3, binaries=[ours_binary("etcd")] * 3, flags=["--metrics=extensive"]
+        tmp_path, 3, binaries=[ours_binary("etcd")] * 3, flags=["--metrics=extensive"], steady=True
     ) as cluster:
         targets = [member.endpoint for member in cluster.members]
         rules = hasten(yaml.safe_load(RULES.read_text()))
@@ -67,17 +72,15 @@ def test_alerts_and_panels(tmp_path: Path) -> None:
             finally:
                 stop.set()
                 user.join()
-            assert bad_alerts(prometheus) == set()
+            wait_alerts(prometheus, set())
 
             leader = cluster.leader()
             leader.kill()
             expected = {("EtcdkitMemberDown", leader.endpoint), ("EtcdkitMemberUnreachable", "")}
-            wait_until(lambda: expected <= prometheus.firing(), "its alerts")
-            assert bad_alerts(prometheus) == expected
+            wait_alerts(prometheus, expected)
 
             second, third = (member for member in cluster.members if member is not leader)
             second.kill()
             expected |= {("EtcdkitMemberDown", second.endpoint)}
             expected |= {("EtcdkitQuorumAtRisk", ""), ("EtcdkitNoLeader", third.endpoint)}
-            wait_until(lambda: expected <= prometheus.firing(), "the alerts of a lost majority")
-            assert bad_alerts(prometheus) == expected
+            wait_alerts(prometheus, expected)

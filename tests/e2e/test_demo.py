@@ -10,7 +10,7 @@ from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
-from etcdkit import Client
+from etcdkit import Client, EtcdError
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import REPOSITORY, clean_environment
@@ -30,6 +30,11 @@ class Demo:
     def pids(self):
         """The newest process of each member."""
         return {name: int(pid) for name, pid in re.findall(r"(m\d) .* pid (\d+)", self.output.read_text())}
+
+    @property
+    def leaders(self):
+        """All so far: a busy machine may cause an election at any time."""
+        return re.findall(r"(m\d) is the leader", self.output.read_text())
 
     def client(self):
         return Client(self.wait_for(r"export ETCDCTL_ENDPOINTS=(\S+)\n")[1], timeout=PATIENCE_SECONDS)
@@ -71,15 +76,16 @@ def test_the_leader_is_killed_as_in_the_tutorial(tmp_path):
     page = (REPOSITORY / "docs/start/tutorial.md").read_text()
     introduction, events = re.findall(r"```text\n(?:\$ etcd demo\n)?(.*?)```", page, re.DOTALL)
     with demo(tmp_path) as running, running.client() as client:
-        leader = running.wait_for(r"(m\d) is the leader")[1]
         dashboard = running.wait_for(r"Dashboard: (\S+)")[1]
         with build_opener(ProxyHandler({})).open(dashboard, timeout=PATIENCE_SECONDS) as response:
             assert b"<html" in response.read()
-        client.put("greeting", "hello")
+        wait_until(lambda: client.put("greeting", "hello"), ignoring=EtcdError)
 
-        killed_at = time.monotonic()
+        before = wait_until(lambda: running.leaders)
+        leader, killed_at = before[-1], time.monotonic()
         os.kill(running.pids[leader], signal.SIGKILL)
-        running.wait_for(rf"(?s){leader} was killed.*m\d is the leader")
+        running.wait_for(f"{leader} was killed")
+        wait_until(lambda: running.leaders != before, running.output.read_text)
         running.wait_for(rf"{leader} runs again, with pid \d+")
         assert time.monotonic() - killed_at >= 5
         with Client(running.wait_for(rf"{leader}  (\S+)")[1], timeout=PATIENCE_SECONDS) as restarted:
@@ -108,7 +114,7 @@ def test_a_terminal_that_closes_during_the_start_leaves_nothing(tmp_path):
     previous = signal.signal(signal.SIGHUP, signal.SIG_DFL)  # the tests may run under nohup
     try:
         with demo(tmp_path, "--members", "1") as running:
-            wait_until(lambda: list(running.folder.glob("etcd-*")))
+            wait_until(lambda: list(running.folder.glob("etcd-*/m0.log")))
             running.assert_ends_without_a_trace(signal.SIGHUP)
     finally:
         signal.signal(signal.SIGHUP, previous)

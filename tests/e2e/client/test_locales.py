@@ -25,7 +25,9 @@ TEXT = "größe€日本".encode()
 # library's for EUC-JP's 8FA2B7.
 RAW = TEXT + b"-\xa2\xcc\xa4\x51-\x80-\x8f\xa2\xb7-\xf6\xff."
 SOURCES = REPOSITORY / "src/etcdkit/cli"
-LOCALES = ["ISO-8859-1", "GBK", "BIG5", "EUC-JP", "C", "C.UTF-8"]
+LOCALES = ["BIG5", "GBK", "EUC-JP", "ISO-8859-1", "C", "C.UTF-8"]
+PATIENT = dict.fromkeys(("ETCDCTL_COMMAND_TIMEOUT", "ETCDCTL_DIAL_TIMEOUT"), f"{PATIENCE_SECONDS}s")
+PATIENT_V2 = (f"--timeout={PATIENCE_SECONDS}s", f"--total-timeout={PATIENCE_SECONDS}s")
 
 
 @pytest.fixture(scope="module", params=[*LOCALES, "upstream"])
@@ -54,7 +56,7 @@ def member(locale, tmp_path_factory):
 class Shell:
     def __init__(self, locale, member, folder):
         self.find = ours_binary if locale else reference_binary
-        self.variables = clean_environment({**(locale or {}), "ETCDCTL_ENDPOINTS": member.client_url})
+        self.variables = clean_environment({**(locale or {}), **PATIENT, "ETCDCTL_ENDPOINTS": member.client_url})
         self.folder = folder
 
     def start(self, *words, program="etcdctl", stdin=subprocess.PIPE, **variables):
@@ -168,7 +170,7 @@ def test_ctrl_c_at_a_password_restores_the_echo(tmp_path):
 
 def test_api_2(shell):
     def run(*words, **options):
-        return shell.run(*words, ETCDCTL_API="2", **options)
+        return shell.run(*PATIENT_V2, *words, ETCDCTL_API="2", **options)
 
     assert run("set", b"/" + TEXT, given=TEXT) == TEXT + b"\n"
     assert run("ls") == b"/%b\n" % TEXT
@@ -176,7 +178,7 @@ def test_api_2(shell):
     assert TEXT in run("role", "list").split()
     run("set", b"/" + TEXT, TEXT)
     words = ["exec-watch", "--after-index=1", b"/" + TEXT, "--", "sh", "-c", 'echo "$ETCD_WATCH_KEY=$ETCD_WATCH_VALUE"']
-    shell.run_until(b"/%b=%b\n" % (TEXT, TEXT), *words, ETCDCTL_API="2")
+    shell.run_until(b"/%b=%b\n" % (TEXT, TEXT), *PATIENT_V2, *words, ETCDCTL_API="2")
 
 
 def test_passwords(shell, tmp_path):

@@ -11,7 +11,7 @@ from etcdkit.cli.etcdctl.main import run
 from etcdkit.client.core.failure import timeout_error
 from etcdkit.client.rpc.client import RpcClient
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import free_port
 from tests.reference_cluster import start_reference_cluster
 
@@ -19,7 +19,7 @@ from tests.reference_cluster import start_reference_cluster
 @pytest.fixture
 def start(tmp_path):
     def start(size, *flags):
-        return start_reference_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=flags)
+        return start_reference_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=flags, steady=True)
 
     return start
 
@@ -55,8 +55,12 @@ def test_a_defragmentation_may_go_on_only_if_it_was_sent(tmp_path, capsys, monke
 
 
 def test_usage_names_why_it_has_timed_out():
+    def read_error():
+        with pytest.raises(admin.AdminError) as caught, Client(address, timeout=0.2) as client:
+            admin.usage(client)
+        return str(caught.value)
+
     with socket.socket() as port:
         port.bind(("127.0.0.1", 0))
         address = f"127.0.0.1:{port.getsockname()[1]}"
-        with pytest.raises(admin.AdminError, match=address):
-            admin.usage(Client(address, timeout=0.2))
+        wait_until(lambda: address in read_error(), read_error)  # the time may be over before it has dialled

@@ -172,15 +172,10 @@ def test_leader_changes_lag_and_a_lost_quorum():
         assert found["lag"]["text"].startswith(f"Member {behind.name} is 1,")
 
         second.kill()
-        found = report(
-            cluster,
-            ["quorum"],
-            only("quorum"),
-            *quick,
-            # Until the leader has stepped down, it is one that does not commit.
-            until=lambda found: found["voters"] > 0 == found["working_voters"] and "that commits" not in str(found),
-        )
-        assert found["quorum"]["text"] == "2 of 3 voters answer, but only 0 have a leader, and the cluster needs 2."
+        # The text differs until the leader has stepped down, and if a member answers too late.
+        text = "2 of 3 voters answer, but only 0 have a leader, and the cluster needs 2."
+        found = report(cluster, ["quorum"], only("quorum"), *quick, until=lambda it: it["findings"][0]["text"] == text)
+        assert (found["voters"], found["working_voters"]) == (3, 0)
 
         for member in cluster.members:
             member.kill()

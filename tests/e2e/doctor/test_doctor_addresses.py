@@ -14,10 +14,11 @@ from tests.e2e.doctor.test_doctor_advice import connect, examine, restart
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import free_port
-from tests.reference_cluster import start_reference_cluster
+from tests.reference_cluster import STEADY_FLAG, start_reference_cluster
 from tests.soak.health import watching_health
 
 ABOUT_MEMBERS = only("quorum", "commits", "agreement", "members")
+PATIENT_DIAL = f"--dial-timeout={PATIENCE_SECONDS}s"
 
 
 def alias(member):
@@ -32,7 +33,7 @@ def test_one_member_under_two_names_is_no_split_brain(executable):  # noqa: F811
 
 
 def test_a_load_balancer_and_several_client_urls_under_load(tmp_path):
-    with EtcdCluster() as cluster, EtcdServer() as stranger:
+    with EtcdCluster(flags=[STEADY_FLAG]) as cluster, EtcdServer() as stranger:
         first, second, third = cluster.members
         # From here, some of its URLs lead to another member, and to another cluster.
         urls = ",".join(f"http://{each}" for each in (stranger.endpoint, first.endpoint, alias(second)))
@@ -40,7 +41,7 @@ def test_a_load_balancer_and_several_client_urls_under_load(tmp_path):
         with grpc_proxy(cluster, tmp_path, "--advertise-client-url=") as proxy, ThreadPoolExecutor() as pool:
             load = pool.submit(put_many, cluster.target, 1000)
             for endpoints in ([first.endpoint], proxy.endpoints, [*proxy.endpoints, third.endpoint, alias(third)]):
-                done = ctl(Target(endpoints), "doctor", ABOUT_MEMBERS, PATIENT)
+                done = ctl(Target(endpoints), "doctor", ABOUT_MEMBERS, PATIENT, PATIENT_DIAL)
                 assert done.stdout == "3 of 3 voters work; 1 more may fail.\nNo problem found.\n", done.stderr
             load.result()
 
@@ -55,7 +56,9 @@ def test_an_advertised_zero_address_hides_no_dead_member():
         assert "leads each client to its own machine" in last.log
         report(cluster, [], ABOUT_MEMBERS)
         at_first = replace(cluster.target, endpoints=[first.endpoint])
-        assert "--endpoints=ALL_MEMBERS" in report(at_first, ["members"], only("members"))["members"]["command"]
+        one_finding = {"until": lambda found: len(found["findings"]) == 1}  # an election adds others
+        found = report(at_first, ["members"], only("members"), PATIENT, **one_finding)
+        assert "--endpoints=ALL_MEMBERS" in found["members"]["command"]
 
         last.kill()
 
@@ -68,7 +71,7 @@ def test_an_advertised_zero_address_hides_no_dead_member():
 
 def test_the_summary_for_a_lone_member_on_loopback():
     with EtcdServer() as server:
-        done = ctl(server, "doctor", SPEED, PATIENT)
+        done = ctl(server, "doctor", SPEED, PATIENT, PATIENT_DIAL)
         assert done.returncode == 1
         assert done.stdout.splitlines()[1] == (
             "If this single member listens only on loopback, these warnings are for production: quorum, authentication."
@@ -80,7 +83,7 @@ def test_a_refused_connection_is_named():
     closed = f"127.0.0.1:{free_port()}"
     refused = f"connection refused: {closed}"
     with Client(closed, timeout=1) as client:
-        assert refused in examine(client, "quorum")[0].text
+        wait_until(lambda: refused in examine(client, "quorum")[0].text)
     with EtcdServer() as server, Client([server.endpoint, closed], timeout=2) as client:
         wait_until(lambda: any(f"endpoint {closed}: {refused}" in each.text for each in examine(client, "members")))
 
@@ -96,7 +99,7 @@ def test_an_election_during_the_survey_is_no_lost_quorum(monkeypatch):
             member.wait_ready()
         return facts, found
 
-    with EtcdCluster(2) as cluster, connect(cluster) as client:
+    with EtcdCluster(2, flags=[STEADY_FLAG]) as cluster, connect(cluster) as client:
         cluster.members[0].cut()
         wait_until(lambda: not any(client.maintenance.status(each).leader_id for each in cluster.endpoints))
         monkeypatch.setattr(diagnosis, "_run_checks", run_and_heal)
@@ -112,5 +115,6 @@ def test_a_rolling_restart_with_tls_and_a_password(tmp_path):
                 member.start(wait=False)
                 await asyncio.to_thread(member.wait_until_healthy)
 
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, tls=True, password="a") as cluster:
+    binaries = [ours_binary("etcd")] * 3
+    with start_reference_cluster(tmp_path, 3, binaries=binaries, tls=True, password="a", steady=True) as cluster:
         asyncio.run(restart_all())

@@ -13,7 +13,7 @@ from etcdkit.cli.etcd.process import set_process_name
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import read_page, start_reference_etcd
-from tests.reference_cluster import start_reference_cluster
+from tests.reference_cluster import STEADY_FLAG, start_reference_cluster
 from tests.syscall_filter import CALLS, filtered
 
 # The calls of systemd's group @resources that change a priority or a limit.
@@ -36,15 +36,15 @@ def test_members_start_join_by_snapshot_and_are_backed_up(host, tmp_path):
     etcd = tmp_path / "etcd"
     etcd.write_text(f'#!/bin/sh\nexec {shlex.join([*launcher, str(ours_binary("etcd"))])} "$@"\n')
     etcd.chmod(0o755)
-    etcdctl = [*launcher, str(ours_binary("etcdctl"))]
+    etcdctl = [*launcher, str(ours_binary("etcdctl")), f"--command-timeout={PATIENCE_SECONDS}s"]
     flags = ["--snapshot-count=2", "--experimental-snapshot-catchup-entries=1"]
 
-    with start_reference_cluster(tmp_path, 1, binaries=[etcd], flags=flags) as cluster:
+    with start_reference_cluster(tmp_path, 1, binaries=[etcd], flags=flags, steady=True) as cluster:
         with cluster.client() as client:
             for number in range(10):
                 client.kv.put(b"key", b"%d" % number)
         wait_until(lambda: cluster.members[0].count("compacted Raft logs"), "the log is compacted")
-        joined = cluster.add_member(binary=etcd, flags=flags)
+        joined = cluster.add_member(binary=etcd, flags=[*flags, STEADY_FLAG])
 
         assert cluster.ctl("get", "key", ctl=etcdctl, at=joined) == "key\n9\n"
         assert "Snapshot saved" in cluster.ctl("snapshot", "save", str(tmp_path / "saved.db"), ctl=etcdctl, at=joined)
