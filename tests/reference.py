@@ -98,7 +98,7 @@ class ForkedEtcd(Process):
 
     def __init__(self, command: Sequence[str], log: Path) -> None:
         log.touch()
-        super().__init__([OURS, *command[1:]], log, is_small=False)
+        super().__init__([OURS, *command[1:]], log, is_small=False, folder=Path.cwd())
 
     @property
     def returncode(self) -> int | None:

@@ -249,7 +249,6 @@ def auto_joined(etcd: Path, logs: Path, folder: Path) -> Iterator[list[RunningEt
                 data_dir=folder / f"{name}.etcd",
                 flags=[*joining, f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}"],
                 wait=False,
-                is_forked=False,  # a forked member has another working directory
             )
             members.append(stack.enter_context(member))
         for member in members:

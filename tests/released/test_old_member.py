@@ -15,7 +15,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_client
 from tests.reference import start_reference_etcd
-from tests.released.test_stored_data import unpack
 from tests.unit.embed.running_server import make_config
 from tests.unit.server.datadir.members import files_of
 
@@ -53,9 +52,8 @@ async def start_and_stop(folder, **settings):
     await etcd.stop()
 
 
-def test_a_start_that_is_refused_for_a_setting_does_not_move_the_store(tmp_path):
-    unpack("etcdkit-0.4.0", tmp_path)
-    data = DataDir((tmp_path / "stopped.etcd").rename(tmp_path / "data"))
+def test_a_start_that_is_refused_for_a_setting_does_not_move_the_store(archives, tmp_path):
+    data = DataDir(archives.copy("etcdkit-0.4.0", tmp_path, "stopped.etcd").rename(tmp_path / "data"))
     before = files_of(data.path)
 
     for setting in (

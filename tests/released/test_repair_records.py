@@ -13,15 +13,14 @@ from tests.ours import ours_binary
 from tests.patience import wait_until
 from tests.released.repair_records import CALLS, DETAILS
 from tests.released.stored_data import auto_joined, connect, read_cluster_state
-from tests.released.test_stored_data import unpack
 
 # A kind without details has the same file in each release.
 RECORDS = [(release, kind) for release, details in DETAILS.items() for kind in details or CALLS]
 
 
 @pytest.mark.parametrize(("release", "kind"), RECORDS)
-def test_the_member_serves_after_one_repair(tmp_path, release, kind):
-    unpack(f"{release}-repairs", tmp_path)
+def test_the_member_serves_after_one_repair(archives, tmp_path, release, kind):
+    archives.copy(f"{release}-repairs", tmp_path)
     expected = json.loads((tmp_path / "expected.json").read_text())
     files = tmp_path / "m3.etcd/member"
     shutil.copytree(tmp_path / kind, files, dirs_exist_ok=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import subprocess
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -17,7 +16,8 @@ from tests.clients.machine import released_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import start_reference_etcd
-from tests.released.stored_data import DIRECT, FLAGS, FOLDER, auto_joined, connect, read_cluster_state, read_state, run
+from tests.released.stored_data import DIRECT, FLAGS, auto_joined, connect, read_cluster_state, read_state, run
+from tests.unit.server.datadir.members import utl
 from tools.releases import PREVIOUS
 
 STORED = {
@@ -36,26 +36,16 @@ SINGLE = [(release, name) for release in STORED for name in STORED[release] if n
 JOINED = [release for release in STORED if "auto-join" in STORED[release]]
 
 
-def unpack(release, folder):
-    with tarfile.open(FOLDER / f"{release}.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Python before 3.11.4 has none
-        archive.extractall(folder)
-
-
-@pytest.fixture(scope="module")
-def unpacked(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("released")
-    for release in STORED:
-        unpack(release, folder / release)
-    return folder
+def read_expected(archives, release):
+    return json.loads((archives.unpack(release) / "expected.json").read_text())
 
 
 @pytest.mark.parametrize(("release", "name"), SINGLE)
-def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str) -> None:
-    recorded = json.loads((unpacked / release / "expected.json").read_text())
+def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> None:
+    recorded = read_expected(archives, release)
     assert set(recorded) == set(STORED[release])
     path, _, history = name.partition(":")
-    expected, stored = recorded[name], unpacked / release / path
+    expected, stored = recorded[name], archives.copy(release, tmp_path, path)
     version = name[:3] if name.startswith("3.") else "3.5"
     assert expected["keys"] != expected["old keys"] and expected["auth"] and expected["users"] == ["alice", "root"]
     if name.endswith(".etcd"):
@@ -67,7 +57,7 @@ def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str)
         source = max(stored.glob("*.db")) if name == "full" else stored
         point = [f"--revision={expected['revision']}"] if name == "incremental" else []
         point += [f"--history={history}"] if history else []
-        run(ours_binary("etcdutl"), "snapshot", "restore", source, *point, f"--data-dir={data_dir}")
+        utl("snapshot", "restore", source, *point, f"--data-dir={data_dir}")
     flags = [*FLAGS, *(["--force-new-cluster"] if name == "copied.etcd" else [])]
 
     with start_reference_etcd(
@@ -85,10 +75,10 @@ def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str)
 
 
 @pytest.mark.parametrize("name", ["killed.etcd", "3.7.etcd"])
-def test_a_rollback_to_the_previous_release_keeps_all_data(tmp_path, name):
+def test_a_rollback_to_the_previous_release_keeps_all_data(archives, tmp_path, name):
     previous = released_etcd()
-    unpack(f"etcdkit-{PREVIOUS}", tmp_path)
-    expected = json.loads((tmp_path / "expected.json").read_text())[name]
+    archives.copy(f"etcdkit-{PREVIOUS}", tmp_path, name)
+    expected = read_expected(archives, f"etcdkit-{PREVIOUS}")[name]
 
     for step, binary in enumerate([ours_binary("etcd"), previous, ours_binary("etcd")]):
         with start_reference_etcd(tmp_path, binary=binary, data_dir=tmp_path / name, flags=FLAGS, wait=False) as member:
@@ -102,10 +92,9 @@ def test_a_rollback_to_the_previous_release_keeps_all_data(tmp_path, name):
 
 @pytest.mark.parametrize("name", ["killed.etcd", "3.7.etcd"])
 @pytest.mark.parametrize(("release", "stored"), [("0.4.1", "etcdkit-0.4.0"), ("0.3.0", "etcdkit-0.3.0")])
-def test_a_release_before_0_5_refuses_a_converted_store_and_opens_its_export(tmp_path, name, release, stored):
+def test_a_release_before_0_5_refuses_a_converted_store_and_opens_its_export(archives, tmp_path, name, release, stored):
     previous = released_etcd(release)
-    unpack(stored, tmp_path)
-    converted, exported = tmp_path / name, tmp_path / "exported.etcd"
+    converted, exported = archives.copy(stored, tmp_path, name), tmp_path / "exported.etcd"
 
     def start(binary, data_dir):
         return start_reference_etcd(tmp_path, binary=binary, data_dir=data_dir, flags=FLAGS, wait=False)
@@ -127,9 +116,9 @@ def test_a_release_before_0_5_refuses_a_converted_store_and_opens_its_export(tmp
 
 
 @pytest.mark.parametrize("release", [release for release in STORED if "histories:2" in STORED[release]])
-def test_two_histories_stay_apart(unpacked: Path, tmp_path: Path, release: str) -> None:
-    revision = json.loads((unpacked / release / "expected.json").read_text())["histories:2"]["revision"]
-    words = ["snapshot", "restore", unpacked / release / "histories", f"--revision={revision}"]
+def test_two_histories_stay_apart(archives, tmp_path: Path, release: str) -> None:
+    revision = read_expected(archives, release)["histories:2"]["revision"]
+    words = ["snapshot", "restore", archives.unpack(release) / "histories", f"--revision={revision}"]
 
     done = subprocess.run([ours_binary("etcdutl"), *words], cwd=tmp_path, capture_output=True, text=True)
 
@@ -138,9 +127,9 @@ def test_two_histories_stay_apart(unpacked: Path, tmp_path: Path, release: str) 
 
 
 @pytest.mark.parametrize("release", JOINED)
-def test_founders_keep_their_cluster_and_replace_a_lost_disk(unpacked: Path, tmp_path: Path, release: str) -> None:
-    expected = json.loads((unpacked / release / "expected.json").read_text())["auto-join"]
-    folder = unpacked / release / "auto-join"
+def test_founders_keep_their_cluster_and_replace_a_lost_disk(archives, tmp_path: Path, release: str) -> None:
+    expected = read_expected(archives, release)["auto-join"]
+    folder = archives.copy(release, tmp_path, "auto-join")
     first, second = (TicketFile(data_dir / "member").load() for data_dir in folder.iterdir())
     assert len(first.founders) == 3 and set(first.founders) == set(second.founders)
 

@@ -25,7 +25,7 @@ from etcdkit.server.datadir.offline import plan_start
 from etcdkit.server.datadir.plan import Action
 from etcdkit.server.datadir.refusal import Reason
 from etcdkit.server.repair.rescue import rescue
-from tests.released.test_stored_data import unpack
+from tests.released.archives import Archives
 from tests.small_disk import MIB, small_disk
 from tests.unit.server.datadir.members import files_of, follow, read_keys, serve, shorten_logs, utl
 
@@ -46,9 +46,8 @@ act.prepare_store(plan, logging.getLogger())
 def released(tmp_path_factory):
     folder = tmp_path_factory.mktemp("released")
     for release in RELEASES:
-        unpack(f"etcdkit-{release}", folder / "all")
-        shorten_logs((folder / "all/stopped.etcd").rename(folder / release))
-        shutil.rmtree(folder / "all")
+        stopped = Archives(folder).copy(f"etcdkit-{release}", folder, "stopped.etcd")
+        shorten_logs(stopped.rename(folder / release))
     return folder
 
 
