@@ -3,6 +3,7 @@
 Rules
   * The rest is the section [test-rest]. Every other test is quick, so a new test runs in `make test`.
   * `unit` also leaves out the section [test]. It keeps a listed file that the command line names.
+  * Without `--full`, the rest leaves out the section [full], and runs every third case of the tests in [sample].
   * The rest also takes the tests that the last quick run skipped, because more programs are set up for it.
   * Listed files start first, in the order of slow.txt, so that no long file is left for the end.
   * Without `--part`, pytest runs what it is given.
@@ -17,10 +18,12 @@ import pytest
 
 SKIPPED = "etcdkit/skipped"  # key in pytest's cache
 FILES_SHOWN = 30
+SAMPLE_STEP = 3
 
 
 def add_option(parser: pytest.Parser) -> None:
     parser.addoption("--part", choices=("unit", "quick", "rest"), help="only a part of the tests: see tests/slow.txt")
+    parser.addoption("--full", action="store_true", help="with --part=rest: also what only the release gate runs")
 
 
 def read_slow(root: Path) -> dict[str, list[str]]:
@@ -53,6 +56,8 @@ class Part:
         if self._is_rest:
             self._listed += config.cache.get(SKIPPED, [])
         self._files = [entry.partition("::")[0] for entry in (self._listed if self._is_rest else slow["test"])]
+        is_short = self._is_rest and not config.getoption("full")
+        self._full_only, self._sampled = (slow[name] if is_short else [] for name in ("full", "sample"))
         self._skipped = []
         self._seconds = Counter()  # by file
 
@@ -65,10 +70,14 @@ class Part:
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        chosen, others = [], []
+        chosen, others, cases = [], [], Counter()
         for item in items:
             is_listed = any(covers(entry, item.nodeid) for entry in self._listed)
-            (chosen if is_listed == self._is_rest else others).append(item)
+            function = item.nodeid.partition("[")[0]
+            left_out = self._full_only + (self._sampled if cases[function] % SAMPLE_STEP else [])
+            cases[function] += 1
+            is_left_out = any(covers(entry, item.nodeid) for entry in left_out)
+            (chosen if is_listed == self._is_rest and not is_left_out else others).append(item)
         self._config.hook.pytest_deselected(items=others)
         items[:] = sorted(chosen, key=self._place_of_file)
 

@@ -19,10 +19,10 @@ from typing import Final, NamedTuple
 # The arguments of make, by the name of the step. Each has one target, so that its last line covers all of it.
 STEPS: Final = {
     "test": "test",
-    "test-rest": "test-rest",
+    "test-rest": "test-rest ARGS=--full",
     "test-lowest": "test-lowest",
     "newest": "test-newest",
-    "newest-rest": "test-newest TARGET=test-rest",
+    "newest-rest": "test-newest TARGET=test-rest ARGS=--full",
     "soak": "soak MINUTES=20",
     "soak-upgrade": "soak MINUTES=20 FORM=upgrade",
     "soak-upstream": "soak MINUTES=20 FORM=upstream",

@@ -1,4 +1,4 @@
-"""`make test` and `make test-rest` together run each test once."""
+"""`make test` and `make test-rest ARGS=--full` together run each test once."""
 
 from __future__ import annotations
 
@@ -6,19 +6,32 @@ import os
 import re
 import subprocess
 import sys
+from itertools import chain
 from pathlib import Path
 
-from tests.parts import read_slow
+from tests.parts import covers, read_slow
 from tools.compiled import REPOSITORY
+from tools.gate import STEPS
 
 FILES = {
     "pytest.ini": "[pytest]\naddopts = --import-mode=importlib",
-    "tests/slow.txt": "[test]\ntests/test_b.py\n[test-rest]\n# long\ntests/z\ntests/test_a.py::test_slow # one\n",
-    "tests/z/test_z.py": "def test_z(): pass",
+    "tests/slow.txt": """
+[test]
+tests/test_b.py
+[test-rest]
+# long
+tests/z
+tests/test_a.py::test_slow # one
+[full]
+tests/z/test_z.py::test_long
+[sample]
+tests/test_a.py
+""",
+    "tests/z/test_z.py": "def test_z(): pass\ndef test_long(): pass",
     "tests/test_b.py": "def test_b(): pass",
     "tests/test_a.py": """
 import os, pytest
-@pytest.mark.parametrize("case", [1, 2])
+@pytest.mark.parametrize("case", [1, 2, 3, 4])
 def test_slow(case): pass
 def test_slow_not(): pass
 @pytest.mark.skipif("HAS_GO" not in os.environ, reason="no Go")
@@ -45,13 +58,21 @@ def test_the_rest_runs_what_is_listed_and_what_was_skipped(tmp_path: Path) -> No
 
     assert passed("--part=quick", "--numprocesses=1") == ["b", "slow_not"]
     assert passed("--part=unit", HAS_GO="1") == ["slow_not", "go"]
-    assert passed("--part=rest", HAS_GO="1") == ["z", "slow[1]", "slow[2]", "go"]
+    assert passed("--part=rest", HAS_GO="1") == ["z", "slow[1]", "slow[4]", "go"]
+    assert passed("--part=rest", "--full", HAS_GO="1") == ["z", "long", *(f"slow[{n}]" for n in (1, 2, 3, 4)), "go"]
 
 
 def test_the_list_names_tests_that_exist() -> None:
     slow = read_slow(REPOSITORY)
-    assert list(slow) == ["test", "test-rest"]
-    for entry in slow["test"] + slow["test-rest"]:
+    assert list(slow) == ["test", "test-rest", "full", "sample"]
+    for entry in chain(*slow.values()):
         path, _, test = entry.partition("::")
         assert (REPOSITORY / path).exists(), entry
         assert not test or f"def {test.partition('[')[0]}(" in (REPOSITORY / path).read_text(), entry
+
+
+def test_the_gate_runs_what_the_rest_leaves_out() -> None:
+    slow = read_slow(REPOSITORY)
+    assert "test-rest ARGS=--full" in STEPS.values()
+    for entry in slow["full"] + slow["sample"]:
+        assert any(covers(listed, entry) for listed in slow["test-rest"]), entry
