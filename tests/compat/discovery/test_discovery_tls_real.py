@@ -41,6 +41,7 @@ class Service:
     def ctl(self, *arguments: str, user: str = "") -> str:
         command = [str(reference_binary("etcdctl")), f"--endpoints={self.url}", f"--cacert={self.authority.cert}"]
         command += [f"--cert={self.pair.cert}", f"--key={self.pair.key}", *([f"--user={user}"] if user else [])]
+        command += [f"--dial-timeout={PATIENCE_SECONDS}s", f"--command-timeout={PATIENCE_SECONDS}s"]
         environment = clean_environment({"ETCDCTL_API": "3"})
         done = subprocess.run(
             [*command, *arguments], capture_output=True, text=True, env=environment, timeout=PATIENCE_SECONDS

@@ -11,7 +11,7 @@ import pytest
 from tests.certificates import SELF_SIGNED, Authority, Pair, Tls, make_tls
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
+from tests.reference_cluster import STEADY_FLAG, ClusterMember, RunningCluster, start_reference_cluster
 
 
 def start(folder: Path, whose: Sequence[str], tls: Tls, flags: Sequence[str] = ()) -> RunningCluster:
@@ -57,7 +57,8 @@ def test_members_with_certificates(tmp_path: Path, whose: tuple[str, ...]) -> No
 
 @pytest.mark.parametrize("whose", [("ours", "ours", "ours"), ("real", "ours", "real")], ids="-".join)
 def test_members_with_certificates_of_their_own_making(tmp_path: Path, whose: tuple[str, ...]) -> None:
-    with start(tmp_path, whose, SELF_SIGNED) as cluster:
+    # Upstream needs much CPU for each handshake with such a key, and the timeouts of peers follow that of elections.
+    with start(tmp_path, whose, SELF_SIGNED, [STEADY_FLAG]) as cluster:
         exercise(cluster)
 
 

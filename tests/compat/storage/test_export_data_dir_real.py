@@ -13,6 +13,7 @@ import pytest
 
 from tests.compat.directories import look, write
 from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 
@@ -21,7 +22,8 @@ V2: Final = "--enable-v2"
 
 
 def ctl(server: RunningEtcd, *words: str) -> str:
-    command = [str(reference_binary("etcdctl")), f"--endpoints={server.endpoint}", *words]
+    patience = f"--dial-timeout={PATIENCE_SECONDS}s", f"--command-timeout={PATIENCE_SECONDS}s"
+    command = [str(reference_binary("etcdctl")), f"--endpoints={server.endpoint}", *patience, *words]
     return subprocess.run(command, capture_output=True, text=True, check=True, env=clean_environment()).stdout
 
 
