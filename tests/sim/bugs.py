@@ -23,6 +23,7 @@ from etcdkit.server.requests.reads import Reads
 from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.sim import process
 from etcdkit.sim.backend import VirtualBackend
+from etcdkit.sim.cues import Rare
 from etcdkit.sim.faults import Faults
 from etcdkit.state.mvcc.index import Index
 from etcdkit.state.mvcc.keyspace import Keyspace
@@ -33,13 +34,10 @@ from etcdkit.storage.wal.encoder import Encoder
 from etcdkit.storage.wal.segment import Segment
 from tests.sim import scripts
 from tests.sim.failover_bugs import FAILOVER_BUGS
-from tests.sim.planting import (
-    Bug,
-    Patch,
-    alone,
-)
+from tests.sim.planting import Bug, Patch, changes_leaders, changes_members, has_ambush
 from tests.sim.repair_bugs import REPAIR_BUGS
 from tests.sim.server_bugs import SERVER_BUGS
+from tests.sim.store_bugs import STORE_BUGS
 
 # -- raft
 
@@ -245,7 +243,9 @@ BUGS: dict[str, Bug] = {
         patch=Patch(VirtualBackend, "end_entry", end_entry_apart)
     ),
     "a put is acknowledged before it is committed": Bug(Faults(acknowledges_early=True)),
-    "a member alone tells before its disk holds it": Bug(patch=Patch(WriteQueue, "sync", tell_unsynced), world=alone),
+    "a member alone tells before its disk holds it": Bug(
+        patch=Patch(WriteQueue, "sync", tell_unsynced), needs=lambda settings: settings.members == 1
+    ),
     "a commit is noted of entries that a waiting write replaces": Bug(
         patch=Patch(SnapshotCreator, "poll", note_what_waits), script=scripts.snapshot_while_a_replacing_write_waits
     ),
@@ -253,19 +253,28 @@ BUGS: dict[str, Bug] = {
         patch=Patch(Encoder, "encode", note_older_commit), script=scripts.snapshot_while_an_older_hard_state_waits
     ),
     "a last write that lost its first sectors is refused": Bug(
-        patch=Patch(Segment, "_has_later_write", refuse_any_hole), script=scripts.power_cuts_in_writes
+        patch=Patch(Segment, "_has_later_write", refuse_any_hole), needs=lambda settings: settings.value_bytes > 1000
     ),
     "a start trusts a torn hard state": Bug(
-        patch=Patch(process, "complete_hard_state", lambda wal, stored, entries, term: stored)
+        patch=Patch(process, "complete_hard_state", lambda wal, stored, entries, term: stored),
+        needs=lambda settings: has_ambush(settings, Rare.SECOND_CHANGE_WRITE) and settings.think_seconds >= 1.0,
     ),
-    "two membership changes are in flight": Bug(patch=Patch(proposals, "_find_refusal", lambda raft, change: "")),
-    "a vote ignores the last term": Bug(patch=Patch(RaftLog, "is_up_to_date", compare_only_length)),
+    "two membership changes are in flight": Bug(
+        patch=Patch(proposals, "_find_refusal", lambda raft, change: ""), needs=changes_members
+    ),
+    "a vote ignores the last term": Bug(
+        patch=Patch(RaftLog, "is_up_to_date", compare_only_length), needs=changes_leaders
+    ),
     "votes count twice": Bug(patch=Patch(Tracker, "tally_votes", count_votes_twice)),
-    "an old term's entry commits by counting": Bug(patch=Patch(RaftLog, "maybe_commit", commit_any_term)),
-    "a follower appends without the consistency check": Bug(patch=Patch(RaftLog, "maybe_append", append_unchecked)),
+    "an old term's entry commits by counting": Bug(
+        patch=Patch(RaftLog, "maybe_commit", commit_any_term), needs=changes_leaders
+    ),
+    "a follower appends without the consistency check": Bug(
+        patch=Patch(RaftLog, "maybe_append", append_unchecked), needs=changes_leaders
+    ),
     "a read is answered without confirmation": Bug(patch=Patch(reads, "_confirm", confirm_at_once)),
     "a learner that asks confirms its read": Bug(
-        patch=confirm_with(lambda raft, member: member in raft.tracker.membership.learners)
+        patch=confirm_with(lambda raft, member: member in raft.tracker.membership.learners), needs=changes_members
     ),
     "a voter that asks confirms its read without a quorum": Bug(
         patch=confirm_with(lambda raft, member: member != raft.id and member in raft.tracker.membership.incoming)
@@ -274,13 +283,12 @@ BUGS: dict[str, Bug] = {
     "a read does not wait for its index": Bug(patch=Patch(ReadQueue, "confirm", confirm_for_now)),
     "a context of reads is used again": Bug(patch=Patch(Reads, "close_read_round", reuse_context)),
     "keys of v2 clients expire by each member's own clock": Bug(
-        patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock)
+        patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock), needs=lambda settings: settings.v2_share
     ),
-    "a read sees half of a write": Bug(
-        patch=Patch(Keyspace, "__init__", ignore_open_write), script=scripts.reads_during_a_large_delete
-    ),
+    "a read sees half of a write": Bug(patch=Patch(Keyspace, "__init__", ignore_open_write)),
     "an event is lost at catch-up": Bug(patch=Patch(Store, "changes_between", forget_an_event)),
     **SERVER_BUGS,
+    **STORE_BUGS,
     **FAILOVER_BUGS,
     **REPAIR_BUGS,
 }

@@ -1,6 +1,6 @@
 """Look for planted bugs: `python -m tests.sim.hunt NAME` says which seed shows one, or ends with 1.
 
-With `--rate SEEDS` it says how many of these seeds show it.
+With `--rate SEEDS` it says how many seeds show it. Without a name, it answers one line for each that it reads.
 
 A process of its own, for a bug is planted by putting a wrong function into the place of a right one, and what mypyc
 compiled cannot be changed. So this process takes every module from its `.py` file, whether or not there is a compiled
@@ -10,6 +10,7 @@ one beside it.
 from __future__ import annotations
 
 import argparse
+import gc
 import sys
 from dataclasses import replace
 
@@ -20,20 +21,22 @@ def main() -> int:
     prefer_sources()
     from tests.sim.bugs import BUGS
 
+    gc.freeze()
     parser = argparse.ArgumentParser()
-    parser.add_argument("name", choices=BUGS, metavar="NAME")
+    parser.add_argument("name", choices=BUGS, metavar="NAME", nargs="?")
     parser.add_argument("--rate", type=int, metavar="SEEDS")
-    parser.add_argument("--usual", action="store_true", help="without the script or settings that favor this bug")
+    parser.add_argument("--usual", action="store_true", help="without the script of this bug")
     options = parser.parse_args()
-    bug = BUGS[options.name]
-    if options.usual:
-        bug = replace(bug, world=None, script=None)
-    if options.rate:
-        print(sum(bool(bug.find_fault(seed)) for seed in range(options.rate)), "of", options.rate)
-        return 0
-    found = bug.hunt()
-    print(found or "no seed shows it")
-    return 0 if found else 1
+    status = 0
+    for name in [options.name] if options.name else map(str.strip, sys.stdin):
+        bug = replace(BUGS[name], script=None) if options.usual else BUGS[name]
+        if options.rate:
+            found = f"{sum(bool(bug.find_fault(seed)) for seed in bug.list_seeds(options.rate))} of {options.rate}"
+        else:
+            found = bug.hunt().replace("\n", " ")
+        print(f"{name}: {found or 'no seed shows it'}", flush=True)
+        status |= not found
+    return status
 
 
 if __name__ == "__main__":

@@ -1,26 +1,21 @@
-"""What a planted bug is, and settings of runs that give certain bugs a chance to show."""
+"""What a planted bug is, and which ordinary seeds give it a chance to show."""
 
-from __future__ import annotations
-
-import random
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+from itertools import count, islice
 from typing import Any
 
+from etcdkit.sim.cues import Cue, MemberAction
 from etcdkit.sim.faults import Faults
-from etcdkit.sim.run import run_seed
-from etcdkit.sim.settings import (
-    CRASH,
-    TORN_WRITE,
-    Settings,
-    choose_settings,
-)
+from etcdkit.sim.run import Run
+from etcdkit.sim.runner import collecting_afterwards
+from etcdkit.sim.settings import MEMBERS, Settings
 from tests.sim.scripted import ScriptedRun
 
-# So many that chance does not decide: a script shows its bug in most seeds, random faults in one of fifty or more.
+# So many that chance does not decide: a script shows its bug in most seeds, random faults in one of twenty or more.
 SCRIPTED_SEEDS_MAX = 20
-RANDOM_SEEDS_MAX = 500
+RANDOM_SEEDS_MAX = 300
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,37 +25,49 @@ class Patch:
     wrong: Callable[..., Any]
 
 
-def usual(seed: int) -> Settings:
-    """Return settings without a focus, ambushes or slow replays, as a basis for special ones."""
-    return replace(choose_settings(random.Random(seed)), replay_seconds=0.0)
+def has_ambush(settings: Settings, cue: Cue) -> bool:
+    return any(ambush.cue is cue for ambush in settings.ambushes)
 
 
-def alone(seed: int) -> Settings:
-    """One member that applies while its disk is at work, and loses its power."""
-    return replace(usual(seed), members=1, troubles=(CRASH, TORN_WRITE), trouble_seconds=0.5, is_disk_busy=False)
+def changes_leaders(settings: Settings) -> bool:
+    return has_ambush(settings, MemberAction.ELECTION) and settings.has_quick_elections and settings.members > 1
+
+
+def changes_members(settings: Settings) -> bool:
+    return settings.troubles.count(MEMBERS) > 1
+
+
+def sends_snapshots(settings: Settings) -> bool:
+    return has_ambush(settings, MemberAction.SNAPSHOT_SEND)
 
 
 @dataclass(frozen=True, slots=True)
 class Bug:
-    """It shows under the faults of its `script`, or else under random ones with the settings that `world` returns.
+    """It shows under the faults of its `script`, or else in ordinary seeds: exactly the runs of `make sim`.
 
-    Most need neither: ordinary seeds find them.
+    To save time, only the seeds are run whose settings have what the bug `needs`.
     """
 
     faults: Faults = field(default_factory=Faults)
     patch: Patch | None = None
-    world: Callable[[int], Settings] | None = None  # None: exactly the run of `make sim`
+    needs: Callable[[Settings], object] = lambda settings: True
     script: Callable[[ScriptedRun], None] | None = None
 
+    def list_seeds(self, count_max: int) -> Iterator[int]:
+        suited = (seed for seed in count() if self.script or self._suits(Run(seed).settings))
+        return islice(suited, count_max)
+
+    def _suits(self, settings: Settings) -> bool:
+        is_long = settings.auto_join or settings.founding_versions
+        return not is_long and bool(self.needs(settings))
+
     def find_fault(self, seed: int) -> str:
-        with self.planted():
-            if self.script:
-                return ScriptedRun(self.script, seed, self.faults).find_fault()
-            return run_seed(seed, faults=self.faults, settings=self.world(seed) if self.world else None).fault
+        with self.planted(), collecting_afterwards():
+            return (ScriptedRun(self.script, seed, self.faults) if self.script else Run(seed, self.faults)).find_fault()
 
     def hunt(self) -> str:
         """Return the first seed that shows the bug, with its fault; nothing if none does."""
-        for seed in range(SCRIPTED_SEEDS_MAX if self.script else RANDOM_SEEDS_MAX):
+        for seed in self.list_seeds(SCRIPTED_SEEDS_MAX if self.script else RANDOM_SEEDS_MAX):
             if fault := self.find_fault(seed):
                 return f"seed {seed}: {fault}"
         return ""

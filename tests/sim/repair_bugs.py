@@ -1,22 +1,17 @@
 """Bugs of self-repair."""
 
-from dataclasses import replace
-
 from etcdkit.embed.self_repair import rules
 from etcdkit.pb.raft_values import HardState, Snapshot
 from etcdkit.sim.disk import fresh_disk
 from etcdkit.sim.faults import NO_FAULTS
-from etcdkit.sim.settings import with_corrupt_stores
 from etcdkit.sim.wal import VirtualWal
-from tests.sim.planting import Bug, Patch, usual
+from tests.sim.planting import Bug, Patch
 
 right_record, right_merge = rules.record_snapshot, rules.merge_hard_state
 
 
-def repairing(seed):
-    """Three members, and many writes on a slow network: a donor has often not applied what was acknowledged."""
-    settings = replace(usual(seed), members=3, troubles=(), trouble_seconds=1.0, delay_seconds=0.03, read_share=0.2)
-    return with_corrupt_stores(settings)
+def repairs(settings):
+    return settings.has_corrupt_stores and settings.members > 1
 
 
 def drop_suffix(wal, own, snapshot, donor_term):
@@ -32,6 +27,6 @@ def forget_vote(own, snapshot, donor_term):
 
 
 REPAIR_BUGS = {
-    "a repair drops the log's suffix": Bug(patch=Patch(rules, "record_snapshot", drop_suffix), world=repairing),
-    "a repair forgets the vote": Bug(patch=Patch(rules, "merge_hard_state", forget_vote), world=repairing),
+    "a repair drops the log's suffix": Bug(patch=Patch(rules, "record_snapshot", drop_suffix), needs=repairs),
+    "a repair forgets the vote": Bug(patch=Patch(rules, "merge_hard_state", forget_vote), needs=repairs),
 }

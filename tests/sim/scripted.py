@@ -137,6 +137,7 @@ class ScriptedRun(Run):
         self.cluster.network.cut.clear()
 
     def campaign(self, member):
+        member.server.observer.leading.note_clock_jump()
         member.server.raft.campaign()
         member.server.raft_loop.schedule()
 

@@ -1,7 +1,7 @@
 """Scripts for the planted bugs that random faults rarely show. They only cause faults: the simulator's checks judge."""
 
 from etcdkit.raft.constants import MSG_APP_RESP, MSG_PROP
-from etcdkit.sim.requests import ALL_KEYS, OK, AlarmCall, Delete, Put, Range, V2Call
+from etcdkit.sim.requests import OK, AlarmCall, V2Call
 from tests.sim.scripted import FOREVER_SECONDS, script
 
 # Such a write has several sectors, and a few of them fill a segment of the WAL.
@@ -18,13 +18,6 @@ def die_before_the_sync(run, leader, follower, *, power):
     run.sleep(0.05)
     follower.disk_queue.interrupt(follower.wal, steps=1)
     return run.restart(follower, power=power), operation
-
-
-@script(value_bytes=LARGE_BYTES)
-def power_cuts_in_writes(run):
-    for _ in range(8):  # Chance decides which sectors are lost.
-        leader, follower, _ = run.wait_idle()
-        die_before_the_sync(run, leader, follower, power=True)
 
 
 @script(value_bytes=LARGE_BYTES)
@@ -78,21 +71,6 @@ def snapshot_while_an_older_hard_state_waits(run):
         run.restart(follower)
 
 
-# -- the state machine
-
-
-@script()
-def reads_during_a_large_delete(run):
-    members = run.wait_idle()
-    for number in range(20):
-        run.ask(members[0], Put(b"k%d" % number, b"v"))
-    delete = run.send(members[0], Delete(ALL_KEYS, ALL_KEYS))
-    while not delete.returned:
-        for member in members:
-            run.send(member, Range(b"k0", is_serializable=True))
-        run.sleep(0.002)
-
-
 # -- snapshots
 
 
@@ -119,33 +97,3 @@ def follower_needs_a_snapshot_during_the_replay(run):
         log = range(server.recovered.snapshot.index + 1, server.raft.last_index + 1)
         server.applier.slow_down(log, 6.0, member.loop.time)
     run.restart(behind)
-
-
-# -- members
-
-
-@script(pre_vote=True)
-def learner_joins(run):
-    """Another one is requested at the same time, through another member."""
-    for member in run.wait_idle()[:2]:
-        run.cluster.add_member(member, is_learner=True)
-    run.wait(lambda: len(run.cluster.processes) > 3)
-
-
-@script(strict_reconfig_check=True)
-def voters_are_added_that_never_start(run):
-    leader, *_ = run.wait_idle()
-    for _ in range(3):
-        run.cluster.add_member(leader, is_learner=False, is_absent=True)
-        run.sleep(0.5)
-
-
-# -- compaction
-
-
-@script(auto_compaction_seconds=2.0)
-def steady_writes(run):
-    leader, *_ = run.wait_idle()
-    for _ in range(25):
-        run.put(leader)
-        run.sleep(0.2)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -22,56 +21,22 @@ from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.compaction_policy import PeriodicCompactor
-from etcdkit.sim.settings import CRASH, MEMBERS, PARTITION, Settings
+from etcdkit.sim.settings import Settings
 from etcdkit.state.apply.state_machine import Preloaded, StateMachine
 from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import MembershipChange
 from etcdkit.storage.bolt.import_bolt import build_version
 from tests.sim import scripts
-from tests.sim.planting import Bug, Patch, usual
+from tests.sim.planting import Bug, Patch, changes_members, sends_snapshots
 
 
-def snapping(seed: int) -> Settings:
-    """Followers crash often and are far behind afterwards: they get snapshots, while clients use everything."""
-    return replace(
-        usual(seed),
-        members=3,
-        troubles=(CRASH, PARTITION),
-        trouble_seconds=0.5,
-        chaos_seconds=12.0,
-        clients=8,
-        think_seconds=0.03,
-        read_share=0.2,
-        snapshot_count=8,
-        catchup_entries=1,
-        commit_seconds=0.3,
-        v2_share=0.3,
-        lease_share=0.3,
-        alarm_share=0.05,
-    )
+def has_leases(settings: Settings) -> bool:
+    return settings.lease_share > 0.5 and settings.members > 1
 
 
-def changing(seed: int) -> Settings:
-    """Members join, are promoted and leave all the time."""
-    return replace(
-        usual(seed),
-        members=3,
-        troubles=(MEMBERS, MEMBERS, CRASH),
-        trouble_seconds=0.7,
-        chaos_seconds=16.0,
-        strict_reconfig_check=True,
-    )
-
-
-def promoting(seed: int) -> Settings:
-    """Learners are promoted as soon as they are added."""
-    return replace(changing(seed), troubles=(MEMBERS,), trouble_seconds=0.15, strict_reconfig_check=False)
-
-
-def guarded(seed: int) -> Settings:
-    """Permissions change often."""
-    return replace(usual(seed), clients=6, auth_share=0.2, think_seconds=0.05, chaos_seconds=12.0)
+def exports_slowly(settings: Settings) -> bool:
+    return sends_snapshots(settings) and settings.commit_seconds > 0 and settings.think_seconds < 0.1
 
 
 # -- leases
@@ -243,44 +208,60 @@ right_find_wanted = PeriodicCompactor._find_wanted
 
 
 SERVER_BUGS: dict[str, Bug] = {
-    "a leader renews leases without asking a quorum": Bug(patch=Patch(LeadershipCheck, "is_confirmed", trust_raft)),
-    "a follower answers renewals itself": Bug(patch=Patch(ForwardingRenewer, "renew", answer_anywhere)),
-    "a renewed lease keeps its old deadline": Bug(patch=Patch(Lessor, "renew", keep_deadline)),
-    "a new leader gives leases no more time": Bug(patch=Patch(Lessor, "promote", promote_without_extension)),
-    "a renewal does not wait for entries": Bug(patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply)),
+    "a leader renews leases without asking a quorum": Bug(
+        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), needs=has_leases
+    ),
+    "a follower answers renewals itself": Bug(
+        patch=Patch(ForwardingRenewer, "renew", answer_anywhere), needs=has_leases
+    ),
+    "a renewed lease keeps its old deadline": Bug(patch=Patch(Lessor, "renew", keep_deadline), needs=has_leases),
+    "a new leader gives leases no more time": Bug(
+        patch=Patch(Lessor, "promote", promote_without_extension), needs=has_leases
+    ),
+    "a renewal does not wait for entries": Bug(
+        patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), needs=has_leases
+    ),
     "leases expire while the leader replays its log": Bug(
-        patch=Patch(Leases, "on_leader_change", expire_from_election)
+        patch=Patch(Leases, "on_leader_change", expire_from_election), needs=has_leases
     ),
     "a snapshot is exported during the replay": Bug(
         patch=Patch(SnapshotSender, "send", export_during_replay),
         script=scripts.follower_needs_a_snapshot_during_the_replay,
     ),
     "a snapshot has the index of the end of its export": Bug(
-        patch=Patch(SnapshotSender, "_export", note_later_index), world=snapping
+        patch=Patch(SnapshotSender, "_export", note_later_index), needs=exports_slowly
     ),
-    "a snapshot has a newer v2 store": Bug(patch=Patch(SnapshotSender, "_export", save_later_v2_store), world=snapping),
+    "a snapshot has a newer v2 store": Bug(
+        patch=Patch(SnapshotSender, "_export", save_later_v2_store),
+        needs=lambda settings: exports_slowly(settings) and settings.v2_share,
+    ),
     "a received database is used before the log has its snapshot": Bug(
-        patch=Patch(SnapshotInstaller, "_install", switch_before_log)
+        patch=Patch(SnapshotInstaller, "_install", switch_before_log), needs=sends_snapshots
     ),
     "alarms are not read again after a snapshot": Bug(
         patch=Patch(StateMachine, "restore", restore_without("alarms")),
         script=scripts.alarm_arrives_by_snapshot,
     ),
-    "leases have no keys after a snapshot": Bug(patch=Patch(StateMachine, "restore", restore_without("lease keys"))),
-    "new members get no messages": Bug(patch=Patch(Peers, "sync", connect_nobody_new), script=scripts.learner_joins),
+    "leases have no keys after a snapshot": Bug(
+        patch=Patch(StateMachine, "restore", restore_without("lease keys")),
+        needs=lambda settings: sends_snapshots(settings) and settings.lease_share,
+    ),
+    "new members get no messages": Bug(patch=Patch(Peers, "sync", connect_nobody_new), needs=changes_members),
     "a learner is promoted before it has the log": Bug(
-        patch=Patch(Reconfiguration, "_check_learner_is_ready", promote_unready), world=promoting
+        patch=Patch(Reconfiguration, "_check_learner_is_ready", promote_unready), needs=changes_members
     ),
     "members are added without the quorum checks": Bug(
-        patch=Patch(Reconfiguration, "_check_adding", check_nothing), script=scripts.voters_are_added_that_never_start
+        patch=Patch(Reconfiguration, "_check_adding", check_nothing),
+        needs=lambda settings: changes_members(settings) and settings.strict_reconfig_check,
     ),
     "a membership change is answered by another one": Bug(
-        patch=Patch(Reconfiguration, "on_applied", answer_any_change), script=scripts.learner_joins
+        patch=Patch(Reconfiguration, "on_applied", answer_any_change), needs=changes_members
     ),
     "permissions are not forgotten after a change": Bug(
-        patch=Patch(AuthStore, "_forget_role", remember_permissions), world=guarded
+        patch=Patch(AuthStore, "_forget_role", remember_permissions), needs=lambda settings: settings.auth_share > 0.1
     ),
     "automatic compaction keeps no history": Bug(
-        patch=Patch(PeriodicCompactor, "_find_wanted", compact_everything), script=scripts.steady_writes
+        patch=Patch(PeriodicCompactor, "_find_wanted", compact_everything),
+        needs=lambda settings: settings.auto_compaction_seconds,
     ),
 }

@@ -4,36 +4,30 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from collections.abc import Callable
 
 import pytest
 
-from etcdkit.sim.run import run_seed
-from etcdkit.sim.settings import Settings
 from tests.reference import REPOSITORY
 from tests.sim.bugs import BUGS
 from tests.sim.scripted import ScriptedRun
 
 
+@pytest.fixture(scope="module")
+def hunter():
+    """One process for all bugs: its start takes longer than most hunts."""
+    command = [sys.executable, "-m", "tests.sim.hunt"]
+    with subprocess.Popen(command, cwd=REPOSITORY, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        yield process
+        process.kill()
+
+
 @pytest.mark.parametrize("name", BUGS)
-def test_a_planted_bug_is_found(name: str) -> None:
-    found = subprocess.run(
-        [sys.executable, "-m", "tests.sim.hunt", name], cwd=REPOSITORY, capture_output=True, text=True, check=False
-    )
+def test_a_planted_bug_is_found(name, hunter):
+    print(name, file=hunter.stdin, flush=True)
 
-    assert found.returncode == 0 and found.stdout.startswith("seed "), found.stdout + found.stderr
+    answer = next((line for line in hunter.stdout if line.startswith(f"{name}: ")), "the hunter has ended")
 
-
-@pytest.mark.parametrize(
-    "choose",
-    sorted({bug.world for bug in BUGS.values() if bug.world}, key=str),
-    ids=lambda value: value.__name__,
-)
-def test_the_settings_made_for_bugs_show_no_fault_without_them(choose: Callable[[int], Settings]) -> None:
-    """So what shows there is the bug, not the settings."""
-    for seed in range(4):
-        outcome = run_seed(seed, settings=choose(seed))
-        assert not outcome.fault, outcome.fault
+    assert answer.startswith(f"{name}: seed ")
 
 
 @pytest.mark.parametrize(

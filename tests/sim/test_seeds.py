@@ -34,6 +34,7 @@ def test_no_seed_finds_a_fault() -> None:
     # The worlds were bad enough to mean something.
     for kind in ("crash", "pause", "cut", "storm", "slow", "install", "transfer", "propose", "event", "repair"):
         assert counts[kind] > SEEDS / 10, (kind, counts)
+    assert counts["version"]
 
 
 @pytest.mark.parametrize("seed", range(SEEDS, SEEDS + 5))

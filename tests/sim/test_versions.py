@@ -2,21 +2,28 @@
 
 from __future__ import annotations
 
-from etcdkit.server.membership import cluster_version
-from etcdkit.sim.run import run_seed
-from etcdkit.sim.settings import VERSIONS_DIGIT
-from etcdkit.state.members.versions import parse_version
+from dataclasses import replace
 
-SEEDS = range(VERSIONS_DIGIT, 1000, 10)
+from etcdkit.server.membership import cluster_version
+from etcdkit.sim.run import Run, run_seed
+from etcdkit.sim.settings import CRASH, VERSIONS_DIGIT
+from etcdkit.state.members.versions import parse_version
+from tests.sim.scripted import CALM
 
 
 def test_a_cluster_goes_through_several_versions():
-    outcome = next(outcome for outcome in map(run_seed, SEEDS) if outcome.counts.get("version", 0) > 3)
+    """Ordinary seeds are too short for more than two or three steps."""
+    settings = replace(CALM, founding_versions=("3.5",) * 3, troubles=(CRASH,), trouble_seconds=20.0, clients=1)
+    settings = replace(settings, think_seconds=1.0, pre_vote=True, check_quorum=True, chaos_seconds=90.0)
 
-    assert outcome.fault == ""
+    outcome = run_seed(0, settings=settings)
+
+    assert outcome.fault == "" and outcome.counts["version"] > 3
 
 
 def test_a_leader_that_overlooks_older_members_is_found(monkeypatch):
     monkeypatch.setattr(cluster_version, "decide_version", lambda versions, local, log: parse_version(local))
+    runs = (Run(seed) for seed in range(VERSIONS_DIGIT, 2000, 10))
+    mixed = (run for run in runs if len(set(run.settings.founding_versions)) > 1)
 
-    assert any("lower than determined cluster version" in run_seed(seed).fault for seed in SEEDS)
+    assert any("lower than determined cluster version" in run.find_fault() for run in mixed)

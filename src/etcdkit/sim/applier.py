@@ -37,6 +37,7 @@ class ReportingApplier:
         self._member_id = member_id
         self._backend = backend
         self._stored_index = backend.consistent_index  # at the start
+        self._slices = 0  # of the unfinished entry
         self.spent_seconds = 0.0
         self.slice_seconds = 0.0  # the virtual time of this turn; 0 if it has applied nothing
         self._is_early: Callable[[int], bool] = lambda index: False  # for the entry at this index
@@ -60,9 +61,11 @@ class ReportingApplier:
         self.slice_seconds = SLICE_SECONDS
         outcome = self._applier.apply_entry(entry)
         if outcome is None:
-            if not self._backend.is_wal_unsynced:
+            self._slices += 1
+            if self._slices.bit_count() == 1 and not self._backend.is_wal_unsynced:  # ever more rarely
                 self._history.states.read_keys(self._member_id, self._state)
             return None
+        self._slices = 0
         tree = read_v2_tree(self._state.v2store) if isinstance(outcome[1], V2Answer) else None
         request_id, result = outcome
         if result is not None and entry.index <= self._stored_index and tree is None:

@@ -1,4 +1,4 @@
-"""A model of users and permissions, as simple as possible: the user `root`, and the user `u` with single keys.
+"""A model of users and permissions, as simple as possible.
 
 revision   grows with each change of users, roles and permissions, and when authentication is disabled
 login      a user and the revision at which it logged in; an older one is refused
@@ -6,9 +6,10 @@ login      a user and the revision at which it logged in; an older one is refuse
 
 from __future__ import annotations
 
-from typing import Final
+from copy import deepcopy
+from typing import Final, NamedTuple
 
-from etcdkit.sim.requests import AuthChange, Login
+from etcdkit.sim.requests import ALL_KEYS, READ_WRITE, AuthChange, Login
 from etcdkit.state.request import proposal as kinds
 
 ROOT: Final = b"root"
@@ -26,6 +27,23 @@ SETUP: Final = (
 AUTH_ERRORS: Final = ("UserEmpty", "AuthOldRevision", "PermissionDenied")
 
 
+# Above all keys of a run.
+_NO_END: Final = b"\xff"
+
+
+class Use(NamedTuple):
+    """A request reads or writes one key, or [key, end). A permission has the same form."""
+
+    access: int
+    key: bytes
+    end: bytes = b""
+
+    @property
+    def limit(self) -> bytes:
+        """The first key after it."""
+        return _NO_END if self.end == ALL_KEYS else self.end or self.key + b"\0"
+
+
 class AuthModel:
     """See the top of the file. Methods return the name of the error, or an empty text."""
 
@@ -34,14 +52,20 @@ class AuthModel:
         self.was_enabled = False
         self.revision = 1
         self._users: dict[bytes, set[bytes]] = {}  # user -> roles
-        self._roles: dict[bytes, set[bytes]] = {}  # role -> keys
+        self._roles: dict[bytes, dict[tuple[bytes, bytes], int]] = {}  # role -> access by key and end
+        self._past: dict[int, AuthModel] = {}  # by revision, as long as authentication was on
 
     def is_root(self, login: Login) -> bool:
         return not self.is_enabled or ROOT in self._users.get(login[0], ())
 
-    def check(self, login: Login, keys: list[bytes]) -> str:
-        """Check the use of keys; an empty key stands for a range, which only root may use."""
-        if not self.is_enabled or not keys:
+    def check_past(self, revision: int, login: Login, uses: list[Use]) -> str:
+        """Check for a member at this revision; 0 if its authentication was off."""
+        if revision and revision not in self._past:
+            return f"no answer: authentication was never on at revision {revision}"
+        return self._past[revision].check(login, uses) if revision else ""
+
+    def check(self, login: Login, uses: list[Use]) -> str:
+        if not self.is_enabled or not uses:
             return ""
         user, revision = login
         if revision == 0:
@@ -53,8 +77,8 @@ class AuthModel:
             return "PermissionDenied"
         if ROOT in roles:
             return ""
-        allowed = {key for role in roles for key in self._roles[role]}
-        return "" if all([key in allowed for key in keys]) else "PermissionDenied"
+        granted = [Use(access, *keys) for role in roles for keys, access in self._roles[role].items()]
+        return "" if all(_is_covered(use, granted) for use in uses) else "PermissionDenied"
 
     def change(self, request: AuthChange, login: Login) -> str:
         if self.is_enabled:
@@ -64,7 +88,12 @@ class AuthModel:
                 return "UserNotFound"
             if ROOT not in self._users[login[0]]:
                 return "PermissionDenied"
-        return self._change(request)
+        error = self._change(request)
+        if self.is_enabled and self.revision not in self._past:
+            past = self._past[self.revision] = AuthModel()
+            past.is_enabled, past.revision = True, self.revision
+            past._users, past._roles = deepcopy((self._users, self._roles))
+        return error
 
     def _change(self, request: AuthChange) -> str:
         kind, name, role = request.kind, request.name, request.role
@@ -86,7 +115,7 @@ class AuthModel:
         elif kind == kinds.AUTH_ROLE_ADD:
             if name in self._roles:
                 return "RoleAlreadyExist"
-            self._roles[name] = set()
+            self._roles[name] = {}
         elif kind == kinds.AUTH_USER_GRANT_ROLE:
             if name not in self._users:
                 return "UserNotFound"
@@ -95,20 +124,46 @@ class AuthModel:
             if role in self._users[name]:
                 return ""
             self._users[name].add(role)
-        else:
+        elif kind in (kinds.AUTH_ROLE_GRANT_PERMISSION, kinds.AUTH_ROLE_REVOKE_PERMISSION):
             return self._change_permission(request)
+        elif error := self._remove(request):
+            return error
         self.revision += 1
         return ""
 
+    def _remove(self, request: AuthChange) -> str:
+        kind, name, role = request.kind, request.name, request.role
+        if self.is_enabled and name == ROOT and (kind != kinds.AUTH_USER_REVOKE_ROLE or role == ROOT):
+            return "InvalidAuthMgmt"
+        if kind == kinds.AUTH_ROLE_DELETE:
+            if self._roles.pop(name, None) is None:
+                return "RoleNotFound"
+            for roles in self._users.values():
+                roles.discard(name)
+        elif name not in self._users:
+            return "UserNotFound"
+        elif kind == kinds.AUTH_USER_DELETE:
+            del self._users[name]
+        elif role in self._users[name]:
+            self._users[name].remove(role)
+        else:
+            return "RoleNotGranted"
+        return ""
+
     def _change_permission(self, request: AuthChange) -> str:
-        keys = self._roles.get(request.role)
-        if keys is None:
+        granted = self._roles.get(request.role)
+        if granted is None:
             return "RoleNotFound"
         if request.kind == kinds.AUTH_ROLE_GRANT_PERMISSION:
-            keys.add(request.key)
-        elif request.key in keys:
-            keys.remove(request.key)
-        else:
+            granted[request.key, request.end] = request.access
+        elif granted.pop((request.key, request.end), None) is None:
             return "PermissionNotGranted"
         self.revision += 1
         return ""
+
+
+def _is_covered(use: Use, granted: list[Use]) -> bool:
+    """A gap would begin at the first key, or where a permission ends."""
+    fitting = [each for each in granted if each.access in (use.access, READ_WRITE)]
+    starts = [use.key, *(each.limit for each in fitting if use.key < each.limit < use.limit)]
+    return all(any(each.key <= start < each.limit for each in fitting) for start in starts)

@@ -5,6 +5,8 @@ They have the interfaces of storage.backend.jobs.export_job and install_job. A f
 
 from __future__ import annotations
 
+import errno
+import os
 from collections.abc import Callable, Generator
 from pathlib import Path
 from typing import Any, NoReturn
@@ -57,7 +59,7 @@ class VirtualInstall:
     """Replaces the database by a received file, once `switch` allows it."""
 
     def __init__(
-        self, backend: VirtualBackend, tables: Tables | None, seconds: float, on_replaced: Callable[[Any], None]
+        self, backend: JobBackend, tables: Tables | None, seconds: float, on_replaced: Callable[[Any], None]
     ) -> None:
         self._on_replaced = on_replaced
         self._backend = backend
@@ -68,6 +70,9 @@ class VirtualInstall:
     def is_built(self) -> bool:
         if self._tables is None:
             raise JobError("installation: the received file is gone")
+        if self._backend.now < self._backend.full_until:
+            self._backend.on_full()
+            raise JobError(f"installation: {os.strerror(errno.ENOSPC)}")
         return self._backend.now >= self._built_at
 
     def switch(self) -> None:
@@ -101,6 +106,8 @@ class JobBackend(VirtualBackend):
         """`timing`: see `VirtualBackend`."""
         super().__init__(disk.database, on_replaced=disk.adopt, **timing)
         self._disk = disk
+        self.full_until = 0.0  # no received snapshot fits before this time
+        self.on_full: Callable[[], None] = lambda: None
 
     def admit_deletions(self, keys: list[bytes], quota_bytes: int, *, may_grow: bool) -> int:
         return len(keys)

@@ -33,15 +33,20 @@ class ProcessKilled(BaseException):
 class ScheduledCall:
     """A scheduled call; `cancel` works as with asyncio's handles."""
 
-    __slots__ = ("callback", "args", "is_cancelled")
+    __slots__ = ("callback", "args", "loop", "is_cancelled")
 
-    def __init__(self, callback: Callable[..., object], args: tuple[Any, ...]) -> None:
+    def __init__(self, callback: Callable[..., object], args: tuple[Any, ...], loop: ProcessLoop | None = None) -> None:
         self.callback = callback
         self.args = args
+        self.loop = loop  # of the process in which it runs
         self.is_cancelled = False
 
     def cancel(self) -> None:
         self.is_cancelled = True
+
+    def run(self) -> None:
+        if not self.is_cancelled:  # it may have been cancelled while it waited for a paused process
+            self.callback(*self.args)
 
 
 class Schedule:
@@ -60,14 +65,16 @@ class Schedule:
         """Return the time of day, which is the same for all members."""
         return WALL_NS + int(self.now * 10**9)
 
-    def call_at(self, time: float, callback: Callable[..., object], *args: Any) -> ScheduledCall:
+    def add(self, time: float, event: ScheduledCall) -> ScheduledCall:
         self._asked += 1
-        event = ScheduledCall(callback, args)
         heapq.heappush(self._events, (time if time > self.now else self.now, self._asked, event))
         return event
 
+    def call_at(self, time: float, callback: Callable[..., object], *args: Any) -> ScheduledCall:
+        return self.add(time, ScheduledCall(callback, args))
+
     def call_later(self, delay: float, callback: Callable[..., object], *args: Any) -> ScheduledCall:
-        return self.call_at(self.now + delay, callback, *args)
+        return self.add(self.now + delay, ScheduledCall(callback, args))
 
     def fail(self, error: Exception) -> None:
         """End the run with an error: `step` raises it. Only the first one counts."""
@@ -86,7 +93,10 @@ class Schedule:
                 continue
             self.now = due
             self.number += 1
-            event.callback(*event.args)
+            if event.loop is None:
+                event.callback(*event.args)
+            else:
+                event.loop.enter(event.run)
             if self._failure is not None:
                 raise self._failure
             if stop is not None and stop():
@@ -124,21 +134,13 @@ class ProcessLoop:
         return self._schedule.now * self.rate
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Any = None) -> Any:
-        return self._call_at(self._schedule.now, callback, args)
+        return self._schedule.add(self._schedule.now, ScheduledCall(callback, args, self))
 
     def call_later(self, delay: float, callback: Callable[..., object], *args: Any, context: Any = None) -> Any:
-        return self._call_at(self._schedule.now + delay / self.rate, callback, args)
+        return self._schedule.add(self._schedule.now + delay / self.rate, ScheduledCall(callback, args, self))
 
     def call_at(self, when: float, callback: Callable[..., object], *args: Any, context: Any = None) -> Any:
-        return self._call_at(when / self.rate, callback, args)
-
-    def _call_at(self, time: float, callback: Callable[..., object], args: tuple[Any, ...]) -> ScheduledCall:
-        def run() -> None:
-            if not call.is_cancelled:  # it may have been cancelled while it waited for a paused process
-                callback(*args)
-
-        call = self._schedule.call_at(time, self.enter, run)
-        return call
+        return self._schedule.add(when / self.rate, ScheduledCall(callback, args, self))
 
     def create_future(self) -> asyncio.Future[Any]:
         return asyncio.Future(loop=as_any(self))

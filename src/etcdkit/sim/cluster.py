@@ -21,13 +21,14 @@ from etcdkit.sim.agreement import SharedHistory
 from etcdkit.sim.client import SimulatedClient
 from etcdkit.sim.clock import ProcessLoop, Schedule
 from etcdkit.sim.context import Context
-from etcdkit.sim.cues import Cues
+from etcdkit.sim.cues import Cues, Rare
 from etcdkit.sim.disk import CLUSTER_ID, Disk, fresh_disk
 from etcdkit.sim.faults import Faults
 from etcdkit.sim.http import Application, HttpNetwork
 from etcdkit.sim.network import Network
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import ClientOperation
+from etcdkit.sim.rules.quorum_checks import judge_adding, judge_removal
 from etcdkit.sim.settings import Settings
 from etcdkit.sim.trace import Trace
 from etcdkit.sim.watch_client import WatchClient
@@ -40,6 +41,8 @@ NOTICE_SECONDS_MAX = 0.2
 WATCH_SECONDS = 0.001
 # How often the operator looks for members that were added and do not run yet.
 LOOK_SECONDS = 0.3
+# During the faults, a learner misses this share of those looks. So its promotion may come too early.
+LATE_LEARNER_SHARE = 0.5
 VISITORS_AT_ONCE = 3
 
 T = TypeVar("T")
@@ -157,7 +160,10 @@ class SimulatedCluster:
         if member in self.processes or member in self.removed:
             return
         self._incarnations += 1
-        process = self._make_process(member, self.disks[member], random.Random(self.rng.random()))
+        disk, torn_tails = self.disks[member], self.disks[member].torn_tails
+        process = self._make_process(member, disk, random.Random(self.rng.random()))
+        if disk.torn_tails > torn_tails:
+            self.cues.give(member, Rare.RESTART_WITH_TORN_RECORD)
         recovered = process.server.recovered
         self.trace.add(
             member,
@@ -200,6 +206,7 @@ class SimulatedCluster:
             supporter.server.raft.forget_leader()
             supporter.server.raft_loop.schedule()
         candidate.server.observer.on_election_due()
+        candidate.server.observer.leading.note_clock_jump()
         candidate.server.raft.campaign()
         candidate.server.raft_loop.schedule()
 
@@ -260,11 +267,11 @@ class SimulatedCluster:
         self._checked.add((frozenset(through.server.raft.conf_state.voters), url))
         if is_absent:
             self._absent_urls.add(url)
-        changes = through.server.cluster.reconfiguration
+        changes, observed = through.server.cluster.reconfiguration, through.server.observed
         self.ask_member(
             through,
             f"add {url}",
-            lambda: changes.add_member((url,), is_learner=is_learner),
+            lambda: judge_adding(observed, changes.add_member((url,), is_learner=is_learner), is_learner=is_learner),
             lambda result: result[0] in result[1],
         )
 
@@ -312,7 +319,7 @@ class SimulatedCluster:
         self.ask_member(
             through,
             f"remove {member}",
-            lambda: changes.remove_member(member),
+            lambda: judge_removal(through.server.observed, changes.remove_member(member), member),
             lambda members: member not in [known.id for known in members],
         )
 
@@ -324,7 +331,10 @@ class SimulatedCluster:
             return
         members = newest.server.membership.get_members()
         for member in members:
-            if member.id not in self.disks and self._absent_urls.isdisjoint(member.peer_urls):
+            if member.id in self.disks or not self._absent_urls.isdisjoint(member.peer_urls):
+                continue
+            may_be_late = member.is_learner and self.schedule.now < self.settings.chaos_seconds
+            if not (may_be_late and self.rng.random() < LATE_LEARNER_SHARE):
                 disk = fresh_disk([], HardState())
                 disk.remotes = tuple(members)
                 self._add_disk(member, disk)

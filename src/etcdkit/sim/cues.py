@@ -29,6 +29,7 @@ class MemberAction(StrEnum):
     SNAPSHOT_RECEIVE = "received snapshot"
     KEEP_ALIVE = "keep-alive"
     LEASE_DECISION = "expiry or checkpoint"
+    COMPACTION = "compaction"
 
 
 class Rare(StrEnum):
@@ -55,6 +56,8 @@ class Rare(StrEnum):
     OLD_SNAPSHOT = "a snapshot is older than the commit index"
     SNAPSHOT_BEFORE_APPLY = "a snapshot arrives while entries wait to be applied"
     SNAPSHOT_DURING_SNAPSHOT = "a snapshot arrives while another is saved or installed"
+    SNAPSHOT_WITHOUT_ROOM = "a snapshot meets a full disk"
+    SPILLED_ENTRIES = "a follower needs entries that have left the memory"
 
     TWO_CHANGES = "a membership change is proposed while another is in flight"
     INHERITED_CHANGE = "a new leader has an unapplied membership change"
@@ -68,6 +71,9 @@ class Rare(StrEnum):
     RESTART_WITH_TORN_CHANGES = "a restart finds two changes after the WAL's commit index"
     RESTART_BEFORE_COMMIT = "a restart finds the store ahead of the WAL's commit index"
     RESTART_IN_INSTALL = "a restart finds a snapshot that is not installed"
+    RESTART_WITH_TORN_RECORD = "a restart finds a torn record"
+    RESTART_IN_COMPACTION = "a restart finds an unfinished compaction"
+    REBUILD = "a restart rebuilds the store from the log"
 
     READ_BEFORE_FIRST_COMMIT = "a read reaches a leader before its first commit"
     READ_AT_OLD_LEADER = "a read reaches a replaced leader"
@@ -83,6 +89,14 @@ class Rare(StrEnum):
     RENEWAL_AFTER_EXPIRY = "a keep-alive meets a lease that has expired and is not revoked"
     CHECKPOINT_RESET = "a keep-alive meets a checkpoint"
     INHERITED_CHECKPOINT = "a new leader has a lease with a checkpoint"
+
+    HALF_APPLIED_ENTRY = "a turn ends, and a write is half applied"
+    OUTDATED_LOGIN = "permissions change while a request waits"
+    WATCH_OF_FUTURE = "a watch begins at a revision that its member lacks"
+    WATCH_OF_COMPACTED = "a watch begins at a compacted revision"
+    PROGRESS_WHILE_BEHIND = "a stream that is behind asks for progress"
+    COMPACTION_BEFORE_WATCH = "a compaction passes a watch that is behind"
+    SNAPSHOT_UNDER_WATCH = "a snapshot replaces a store that is watched"
 
 
 Cue = MemberAction | Rare

@@ -42,6 +42,7 @@ class Disk:
     remotes: tuple[Member, ...] = ()  # members of the cluster that this one joins
     cluster_id: int = CLUSTER_ID
     durable: DurableLog | None = None  # what the last process has synced, for the rules
+    torn_tails: int = 0  # that were cut off
 
     def adopt(self, database: Database) -> None:
         """A received snapshot replaced the database."""
@@ -49,7 +50,7 @@ class Disk:
 
     def lose_power(self, rng: random.Random) -> int:
         """Lose a part of what is not synced; return how many sectors were lost."""
-        if rng.random() < 0.6:
+        if rng.random() < (0.55 if self.segments[-1].is_tearable else 0.8):
             return self.segments[-1].cut_between_records(rng)
         return sum([segment.lose_power(rng) for segment in self.segments])
 
@@ -71,6 +72,7 @@ class Disk:
         segments = self.segments[-len(names) :]
         log = replay_segments(WalSnapshot(start.index, start.term), self._load(segments), len(segments))
         if log.is_torn:
+            self.torn_tails += 1
             segments[-1].truncate(log.end)
         return log
 

@@ -23,7 +23,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from etcdkit.sim.auth_model import AUTH_ERRORS
-from etcdkit.sim.model import Model, read_items
+from etcdkit.sim.model import Model, answer_range, list_uses
 from etcdkit.sim.requests import (
     OK,
     REFUSED,
@@ -128,16 +128,15 @@ class HistoryCheck:
             return  # see sim.lease_check
         assert isinstance(request, Range)
         at = request.revision or operation.revision
-        if operation.response[0] == "error":
+        refusal = self.model.auth.check_past(operation.auth_revision, operation.login, list_uses(request))
+        if refusal and request.options is None:  # with options, it may take several turns
+            self._compare(operation, 0, ("error", refusal))
+        elif operation.response[0] == "error":
             self._check_refused_read(operation, request)
         elif not (0 < operation.revision <= self.model.revision and at <= operation.revision):
             self.faults.append(f"revision {at} does not exist by the log: {operation}")
         else:
-            self._compare(
-                operation,
-                operation.revision,
-                ("found", read_items(self.model.history[at], request.key, request.end)),
-            )
+            self._compare(operation, operation.revision, answer_range(self.model.history[at], request))
 
     def _check_refused_read(self, operation: ClientOperation, request: Range) -> None:
         """Check that the read was refused for a reason: its revision is compacted, or does not exist yet."""
@@ -146,8 +145,8 @@ class HistoryCheck:
             return
         if kind == "FutureRev" and request.revision > 0:
             return
-        if kind in AUTH_ERRORS and self.model.auth.was_enabled:
-            return  # which permissions held at the time of a read is not known
+        if kind in AUTH_ERRORS and self.model.auth.was_enabled and request.options is not None:
+            return
         self.faults.append(f"refused without a reason: {operation}")
 
     # -- rule 3

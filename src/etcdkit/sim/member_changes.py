@@ -23,14 +23,14 @@ def _request_change(
 ) -> None:
     conf_state, settings = leader.server.raft.conf_state, cluster.settings
     voters, learners = sorted(conf_state.voters), sorted(conf_state.learners)
-    if rng.random() < 0.2:
+    if rng.random() < 0.12:
         cluster.move_member(through, rng.choice(cluster.addresses()))
     elif learners and rng.random() < 0.6:
         if rng.random() < 0.8:
             cluster.promote_member(through, learners[0])
         else:
             cluster.remove_member(through, learners[0])
-    elif len(voters) + len(learners) < MEMBERS_MAX and (len(voters) <= settings.voters_min or rng.random() < 0.5):
+    elif len(voters) + len(learners) < MEMBERS_MAX and (len(voters) <= settings.voters_min or rng.random() < 0.35):
         if len(voters) > 1 and settings.strict_reconfig_check and settings.has_absent_members and rng.random() < 0.6:
             # The quorum checks allow as many of these as the others can bear. Only the leader is asked, because
             # another member may not know the newest members. A second member is always allowed, so it must start.
@@ -38,4 +38,4 @@ def _request_change(
         else:
             cluster.add_member(through, is_learner=rng.random() < 0.6)
     elif len(voters) > settings.voters_min:
-        cluster.remove_member(through, rng.choice([leader.member_id, *voters]))
+        cluster.remove_member(through, rng.choice((leader.member_id, through.member_id, rng.choice(voters))))

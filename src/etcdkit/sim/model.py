@@ -6,13 +6,20 @@ history    the state at each revision, for reads of the past
 
 from __future__ import annotations
 
+import operator
+from collections.abc import Iterator
 from typing import Final
 
-from etcdkit.sim.auth_model import AuthModel
+from etcdkit.sim.auth_model import AuthModel, Use
 from etcdkit.sim.requests import (
     ALL_KEYS,
+    CREATE_REVISION,
+    LEASE,
     MOD_REVISION,
+    READ,
+    VALUE,
     VERSION,
+    WRITE,
     AlarmCall,
     AuthChange,
     Compact,
@@ -22,16 +29,21 @@ from etcdkit.sim.requests import (
     LeaseGrant,
     LeaseRevoke,
     Login,
+    Op,
     Put,
     Range,
     Request,
     Response,
     Txn,
     V2Call,
+    describe_range,
 )
 
 # The shortest TTL that a server grants with the default election timeout.
 TTL_SECONDS_MIN: Final = 2
+# Where an item has the target of a compare or a sort.
+_POSITIONS: Final = {"": 0, VALUE: 1, CREATE_REVISION: 2, MOD_REVISION: 3, VERSION: 4}
+_RELATIONS: Final = {"=": operator.eq, "!=": operator.ne, "<": operator.lt, ">": operator.gt}
 
 Change = tuple[bytes, bytes | None]  # key and new value; None: deleted
 
@@ -45,7 +57,7 @@ class Model:
         self._keys: dict[bytes, Item] = {}
         self.leases: dict[int, set[bytes]] = {}  # lease -> its keys
         self._lease_of: dict[bytes, int] = {}
-        self.is_full = False  # the alarm NOSPACE is raised
+        self._full_members: set[int] = set()  # they have raised the alarm NOSPACE
         self.auth = AuthModel()
         self.v2: dict[str, str] = {}  # keys of the v2 API; no directories
         self._v2_expires: dict[str, int] = {}  # key -> time at which it expires, in ns; 0: never
@@ -53,15 +65,19 @@ class Model:
         self.changes: list[list[Change]] = [[], []]  # Invariant: changes[r] is what revision r changed, in order.
         self._pending: list[Change] = []  # changes of the current request
 
+    @property
+    def is_full(self) -> bool:
+        return bool(self._full_members)
+
     def apply(self, request: Request, login: Login = (b"", 0)) -> Response:
         """Carry out a request at the newest revision; return the answer that its client must get."""
-        if self.is_full and isinstance(request, Put | LeaseGrant | Txn):
-            return ("error", "NoSpace")  # each transaction of a client has a put
+        if self.is_full and any(isinstance(each, Put | LeaseGrant) for each in _walk(request)):
+            return ("error", "NoSpace")
         refusal = self._check_keys(request, login)
         if refusal:
             return ("error", refusal)
         if isinstance(request, AlarmCall):
-            self.is_full = request.is_raised
+            (self._full_members.add if request.is_raised else self._full_members.discard)(request.member)
             return ("ok",)
         if isinstance(request, AuthChange):
             error = self.auth.change(request, login)
@@ -74,11 +90,11 @@ class Model:
             return self._grant(request)
         if isinstance(request, LeaseRevoke):
             response = self._revoke(request.lease)
-        elif isinstance(request, Txn):
-            response = self._run_txn(request)
         else:
-            assert isinstance(request, Put | Delete | Range)
-            response = self._run(request)
+            assert isinstance(request, Op)
+            chosen = self._choose(request)
+            error = self._find_error(chosen)
+            response = ("error", error) if error else self._run(chosen)
         if self._pending:
             self.revision += 1
             self.history.append(dict(self._keys))
@@ -94,20 +110,14 @@ class Model:
 
     def _check_keys(self, request: Request, login: Login) -> str:
         """Return why the user may not do this, or an empty text."""
-        if isinstance(request, Txn):
-            uses = [compare.key for compare in request.compares]
-            uses += [key for op in request.success + request.failure for key in _keys_of(op)]
-            return self.auth.check(login, uses)
-        if isinstance(request, Put | Delete):
-            error = self.auth.check(login, _keys_of(request))
-            if error or isinstance(request, Delete) or not request.lease:
-                return error
-            return self._check_lease(request.lease, login)
-        return self._check_lease(request.lease, login) if isinstance(request, LeaseRevoke) else ""
+        error = self.auth.check(login, [use for each in _walk(request) for use in list_uses(each)])
+        leases = [each.lease for each in _walk(request) if isinstance(each, Put | LeaseRevoke)]
+        return error or next(filter(None, [self._check_lease(lease, login) for lease in leases]), "")
 
     def _check_lease(self, lease: int, login: Login) -> str:
         """Using a lease can delete its keys."""
-        return "" if self.auth.is_root(login) else self.auth.check(login, sorted(self.leases.get(lease, ())))
+        uses = [Use(WRITE, key) for key in sorted(self.leases.get(lease, ()))]
+        return "" if self.auth.is_root(login) else self.auth.check(login, uses)
 
     def _grant(self, request: LeaseGrant) -> Response:
         if request.lease in self.leases:
@@ -165,49 +175,102 @@ class Model:
     def _put_v2(self, request: V2Call) -> None:
         self.v2[request.key], self._v2_expires[request.key] = request.value, request.time_ns
 
-    def _run_txn(self, txn: Txn) -> Response:
-        is_true = all([self._holds(compare) for compare in txn.compares])
-        responses = [self._run(op) for op in (txn.success if is_true else txn.failure)]
-        return ("txn", is_true, tuple(responses))
+    def _choose(self, request: Op) -> Op:
+        """Make all compares, nested ones too, before any write. A transaction keeps only those that are false."""
+        if not isinstance(request, Txn):
+            return request
+        false = tuple([compare for compare in request.compares if not self._holds(compare)])
+        ops = tuple(map(self._choose, request.failure if false else request.success))
+        return Txn(false, (), ops) if false else Txn((), ops, ())
 
     def _holds(self, compare: Compare) -> bool:
-        item = self._keys.get(compare.key)
-        if compare.target == VERSION:
-            return (item[4] if item else 0) == compare.operand
-        if compare.target == MOD_REVISION:
-            return (item[3] if item else 0) == compare.operand
-        # A compare of the value is false if the key does not exist, as in etcd.
-        return item is not None and item[1] == compare.operand
+        items = read_items(self._keys, compare.key, compare.end)
+        if not items and compare.target == VALUE:  # as in etcd; other targets count as 0
+            return False
+        found = [
+            self._lease_of.get(item[0], 0) if compare.target == LEASE else item[_POSITIONS[compare.target]]
+            for item in items
+        ]
+        return all(_RELATIONS[compare.result](each, compare.operand) for each in found or [0])
 
-    def _run(self, request: Put | Delete | Range) -> Response:
-        if isinstance(request, Put):
-            return self._put(request)
-        if isinstance(request, Delete):
-            doomed = [item[0] for item in read_items(self._keys, request.key, request.end)]
-            for key in doomed:
-                self._remove(key)
-            return ("deleted", len(doomed))
-        return ("found", read_items(self._keys, request.key, request.end))
+    def _find_error(self, chosen: Op) -> str:
+        """A request fails before its first write, or not at all."""
+        for op in _walk(chosen):
+            if isinstance(op, Put) and op.lease and op.lease not in self.leases:
+                return "LeaseNotFound"
+            if isinstance(op, Put) and (op.ignore_value or op.ignore_lease) and op.key not in self._keys:
+                return "KeyNotFound"
+            if isinstance(op, Range) and op.revision > self.revision:
+                return "FutureRev"
+            if isinstance(op, Range) and 0 < op.revision < self.compacted:
+                return "Compacted"
+        return ""
+
+    def _run(self, chosen: Op) -> Response:
+        if isinstance(chosen, Put):
+            return self._put(chosen)
+        if isinstance(chosen, Delete):
+            doomed = read_items(self._keys, chosen.key, chosen.end)
+            for item in doomed:
+                self._remove(item[0])
+            return ("deleted", len(doomed), *(doomed if chosen.prev_kv else ()))
+        if isinstance(chosen, Range):
+            return answer_range(self.history[chosen.revision] if chosen.revision else self._keys, chosen)
+        return ("txn", not chosen.compares, tuple(map(self._run, chosen.success + chosen.failure)))
 
     def _put(self, request: Put) -> Response:
-        key, value = request.key, request.value
-        if request.lease and request.lease not in self.leases:
-            return ("error", "LeaseNotFound")
-        self._detach(key)
+        key, old = request.key, self._keys.get(request.key)
+        value = old[1] if old and request.ignore_value else request.value
+        if not request.ignore_lease:
+            self._detach(key)
         if request.lease:
             self.leases[request.lease].add(key)
             self._lease_of[key] = request.lease
         revision = self.revision + 1
-        old = self._keys.get(key)
         created, version = (old[2], old[4] + 1) if old else (revision, 1)
         self._keys[key] = (key, value, created, revision, version)
         self._pending.append((key, value))
-        return ("ok",)
+        return ("ok", old) if old and request.prev_kv else ("ok",)
 
 
-def _keys_of(request: Put | Delete | Range) -> list[bytes]:
-    """Return the keys whose permission a request needs; an empty one stands for a range."""
-    return [b"" if not isinstance(request, Put) and request.end else request.key]
+def _walk(request: Request) -> Iterator[Request]:
+    """Yield a request, and all that it contains."""
+    yield request
+    if isinstance(request, Txn):
+        for op in request.success + request.failure:
+            yield from _walk(op)
+
+
+def list_uses(request: Request) -> list[Use]:
+    """Return the permissions that a request needs, without those of its leases and operations."""
+    if isinstance(request, Txn):
+        return [Use(READ, compare.key, compare.end) for compare in request.compares]
+    if isinstance(request, Range):
+        return [Use(READ, request.key, request.end)]
+    if not isinstance(request, Put | Delete):
+        return []
+    end = request.end if isinstance(request, Delete) else b""
+    return [Use(access, request.key, end) for access in ((WRITE, READ) if request.prev_kv else (WRITE,))]
+
+
+def answer_range(state: dict[bytes, Item], request: Range) -> Response:
+    items, options = read_items(state, request.key, request.end), request.options
+    if options is None:
+        return ("found", items)
+    if options.count_only:
+        return describe_range((), len(items), has_more=False)
+    kept = [
+        item
+        for item in items
+        if _is_within(item[2], *options.create_revisions) and _is_within(item[3], *options.mod_revisions)
+    ]
+    kept.sort(key=operator.itemgetter(_POSITIONS[options.sort_target]), reverse=options.is_descending)
+    shown = [(item[0], b"", *item[2:]) if options.keys_only else item for item in kept[: options.limit or None]]
+    return describe_range(tuple(shown), len(items), has_more=len(shown) < len(kept))
+
+
+def _is_within(revision: int, lowest: int, highest: int) -> bool:
+    return lowest <= revision <= (highest or revision)
 
 
 def read_items(state: dict[bytes, Item], key: bytes, end: bytes) -> tuple[Item, ...]:

@@ -17,9 +17,11 @@ from etcdkit.sim.link_faults import LinkFaults
 from etcdkit.sim.member_changes import change_members
 from etcdkit.sim.partitions import Partitions
 from etcdkit.sim.process import SimulatedProcess
+from etcdkit.sim.rules.damage import check_damage
 from etcdkit.sim.settings import (
     CAMPAIGN,
     CRASH,
+    FULL_DISK,
     HANGING_DISK,
     LULL,
     MEMBERS,
@@ -60,6 +62,7 @@ class Nemesis:
             PAUSE: self._pause,
             SLOW_DISK: self._slow_down,
             HANGING_DISK: self._hang,
+            FULL_DISK: self._fill_disk,
             SLOW_APPLY: self._hold_apply,
             STOP: lambda victim: cluster.stop(victim.member_id),
             TRANSFER: lambda victim: self._transfer(),
@@ -73,6 +76,8 @@ class Nemesis:
         Ambushes(self._cluster, self._rng, self._strike).start()
         if self._cluster.settings.troubles:
             self._wait()
+        if self._cluster.settings.damage_check_seconds:
+            self._check_damage(random.Random(self._rng.random()))
 
     def stop(self) -> None:
         """End all faults."""
@@ -90,10 +95,19 @@ class Nemesis:
             else:
                 process.sync_factor = 1.0
                 process.hang(0.0, with_store=True)
-                process.backend.congested_until = 0.0
+                process.backend.congested_until = process.backend.full_until = 0.0
                 process.wal.tear = None
                 process.loop.resume()
         cluster.trace.add(0, "heal")
+
+    def _check_damage(self, rng: random.Random) -> None:
+        cluster = self._cluster
+        if self._is_stopped:
+            return
+        cluster.schedule.call_later(rng.expovariate(1 / cluster.settings.damage_check_seconds), self._check_damage, rng)
+        if running := list(cluster.running()):
+            process = rng.choice(running)
+            process.wal.before_next_sync = lambda: check_damage(process.disk.segments, rng)
 
     def _wait(self) -> None:
         cluster = self._cluster
@@ -187,6 +201,12 @@ class Nemesis:
         seconds = self._later(2.0)
         self._cluster.trace.add(victim.member_id, "hang", f"{seconds:.1f} s")
         victim.hang(seconds, with_store=self._rng.random() < 0.5)
+
+    def _fill_disk(self, victim: SimulatedProcess) -> None:
+        """Leave no room for a second store. The WAL has its own, which is preallocated."""
+        seconds = self._later(2.0)
+        self._cluster.trace.add(victim.member_id, "full", f"{seconds:.1f} s")
+        victim.backend.full_until = victim.loop.time() + seconds
 
     def _hold_apply(self, victim: SimulatedProcess) -> None:
         seconds = self._later(1.0)

@@ -17,6 +17,9 @@ MEAN_SECONDS: Final = 2.5
 # The large side may have no quorum.
 HELD_SECONDS_MAX: Final = 4.0
 POLL_SECONDS: Final = 0.05
+# From a cut to a quick election. After a swap, the old leader first needs a heartbeat to learn that it was replaced.
+ELECTION_DELAYS: Final = (0.0, 0.1)
+ELECTION_DELAYS_AFTER_SWAP: Final = (0.1, 0.35, 0.35)
 
 Pairs = list[tuple[int, int]]
 
@@ -39,14 +42,14 @@ class Partitions:
         elif len(members) > 1:
             self._cut(set(self._rng.sample(members, self._rng.randrange(1, len(members)))))
 
-    def isolate(self, process: SimulatedProcess) -> None:
+    def isolate(self, process: SimulatedProcess, delays: tuple[float, ...] = ELECTION_DELAYS) -> None:
         members, side = self._cluster.addresses(), {process.member_id}
         if len(members) > 3 and self._rng.random() < 0.5:  # an old leader keeps a member, which goes on asking it
             side.add(self._rng.choice(process.server.raft.conf_state.learners or members))
         if len(members) > 1:
-            self._cut(side)
+            self._cut(side, delays)
 
-    def _cut(self, side: set[int]) -> None:
+    def _cut(self, side: set[int], delays: tuple[float, ...] = ELECTION_DELAYS) -> None:
         cluster, rng, leader = self._cluster, self._rng, self._cluster.leader()
         pairs = self._choose_pairs(side)
         cluster.network.cut = set(pairs)
@@ -57,7 +60,7 @@ class Partitions:
         cluster.trace.add(0, "cut", " ".join([f"{a}>{b}" for a, b in pairs]))
         has_leader = leader is not None and leader.member_id in side
         if has_leader and cluster.settings.has_quick_elections:
-            cluster.schedule.call_later(rng.choice((0.0, 0.1)), self._elect_beside, self._number, side)
+            cluster.schedule.call_later(rng.choice(delays), self._elect_beside, self._number, side)
         if rng.random() < cluster.settings.held_partition_share:
             self._visit(side)
             history = cluster.history
@@ -107,7 +110,7 @@ class Partitions:
     def _swap_or_join(self, number: int) -> None:
         leader = self._cluster.leader()
         if number == self._number and leader is not None and self._rng.random() < 0.4:
-            self.isolate(leader)
+            self.isolate(leader, ELECTION_DELAYS_AFTER_SWAP)
         else:
             self._join(number)
 

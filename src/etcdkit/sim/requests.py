@@ -15,6 +15,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.pb.auth_pb2 import Permission, UserAddOptions
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_values import Entry
+from etcdkit.sim.values import expand, shorten
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
@@ -35,13 +36,43 @@ UNKNOWN: Final = "unknown"  # it may have taken effect, or may still do so
 VERSION: Final = "version"
 MOD_REVISION: Final = "mod"
 VALUE: Final = "value"
+CREATE_REVISION: Final = "create"
+LEASE: Final = "lease"
+
+# The target of a compare, and the field of its operand.
+_COMPARE_TARGETS: Final = {
+    VERSION: (rpc_pb2.Compare.VERSION, "version"),
+    MOD_REVISION: (rpc_pb2.Compare.MOD, "mod_revision"),
+    VALUE: (rpc_pb2.Compare.VALUE, "value"),
+    CREATE_REVISION: (rpc_pb2.Compare.CREATE, "create_revision"),
+    LEASE: (rpc_pb2.Compare.LEASE, "lease"),
+}
+COMPARE_RESULTS: Final = {
+    "=": rpc_pb2.Compare.EQUAL,
+    "!=": rpc_pb2.Compare.NOT_EQUAL,
+    "<": rpc_pb2.Compare.LESS,
+    ">": rpc_pb2.Compare.GREATER,
+}
+SORT_TARGETS: Final = {
+    VERSION: rpc_pb2.RangeRequest.VERSION,
+    MOD_REVISION: rpc_pb2.RangeRequest.MOD,
+    VALUE: rpc_pb2.RangeRequest.VALUE,
+    CREATE_REVISION: rpc_pb2.RangeRequest.CREATE,
+}
+
+READ: Final = Permission.READ
+WRITE: Final = Permission.WRITE
+READ_WRITE: Final = Permission.READWRITE
 
 
 @dataclass(frozen=True, slots=True)
 class Put:
     key: bytes
-    value: bytes
+    value: bytes  # see sim.values
     lease: int = 0
+    prev_kv: bool = False
+    ignore_value: bool = False
+    ignore_lease: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +81,18 @@ class Delete:
 
     key: bytes
     end: bytes = b""
+    prev_kv: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RangeOptions:
+    limit: int = 0
+    sort_target: str = ""  # the key
+    is_descending: bool = False
+    keys_only: bool = False
+    count_only: bool = False
+    mod_revisions: tuple[int, int] = (0, 0)  # lowest and highest; 0: any
+    create_revisions: tuple[int, int] = (0, 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,22 +103,28 @@ class Range:
     end: bytes = b""
     revision: int = 0
     is_serializable: bool = False
+    options: RangeOptions | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Compare:
-    """True if the key's `target` equals `operand`."""
+    """Compares `target` of one key, or of all keys in [key, end), with `operand`."""
 
     key: bytes
     target: str
     operand: int | bytes
+    result: str = "="
+    end: bytes = b""
 
 
 @dataclass(frozen=True, slots=True)
 class Txn:
     compares: tuple[Compare, ...]
-    success: tuple[Put | Delete | Range, ...]
-    failure: tuple[Put | Delete | Range, ...]
+    success: tuple[Op, ...]
+    failure: tuple[Op, ...]
+
+
+Op = Put | Delete | Range | Txn
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,6 +179,7 @@ class AlarmCall:
     """Raise or disarm the alarm NOSPACE: as long as it is raised, nothing may grow."""
 
     is_raised: bool
+    member: int = 1  # each has an alarm of its own
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,6 +190,8 @@ class AuthChange:
     name: bytes = b""  # user or role
     role: bytes = b""
     key: bytes = b""
+    end: bytes = b""
+    access: Permission.Type = READ_WRITE
 
 
 LeaseCall = Renew | LeaseQuery
@@ -158,6 +210,7 @@ class ClientOperation:
         "request",
         "user",
         "login",
+        "auth_revision",
         "member",
         "invoked",
         "asked_at",
@@ -177,6 +230,7 @@ class ClientOperation:
         self.member = member  # the member that got the request
         self.user = b"root"
         self.login: Login = (b"", 0)  # as the member saw it
+        self.auth_revision = 0  # of the member when it answered a read; 0 if authentication was off
         self.invoked = invoked
         self.asked_at = asked_at  # in virtual seconds
         self.returned: int | None = None  # Invariant: above `invoked`.
@@ -210,9 +264,18 @@ class ClientOperation:
 def to_proposal(request: Request) -> tuple[int, Any]:
     """Return kind and message of a request to the v3 API."""
     if isinstance(request, Put):
-        return kinds.PUT, rpc_pb2.PutRequest(key=request.key, value=request.value, lease=request.lease)
+        return kinds.PUT, rpc_pb2.PutRequest(
+            key=request.key,
+            value=expand(request.value),
+            lease=request.lease,
+            prev_kv=request.prev_kv,
+            ignore_value=request.ignore_value,
+            ignore_lease=request.ignore_lease,
+        )
     if isinstance(request, Delete):
-        return kinds.DELETE_RANGE, rpc_pb2.DeleteRangeRequest(key=request.key, range_end=request.end)
+        return kinds.DELETE_RANGE, rpc_pb2.DeleteRangeRequest(
+            key=request.key, range_end=request.end, prev_kv=request.prev_kv
+        )
     if isinstance(request, Range):
         return kinds.RANGE, _range_message(request)
     if isinstance(request, Compact):
@@ -223,7 +286,7 @@ def to_proposal(request: Request) -> tuple[int, Any]:
         return kinds.LEASE_REVOKE, rpc_pb2.LeaseRevokeRequest(ID=request.lease)
     if isinstance(request, AlarmCall):
         action = rpc_pb2.AlarmRequest.ACTIVATE if request.is_raised else rpc_pb2.AlarmRequest.DEACTIVATE
-        return kinds.ALARM, rpc_pb2.AlarmRequest(action=action, memberID=1, alarm=rpc_pb2.NOSPACE)
+        return kinds.ALARM, rpc_pb2.AlarmRequest(action=action, memberID=request.member, alarm=rpc_pb2.NOSPACE)
     if isinstance(request, AuthChange):
         return request.kind, _auth_message(request)
     assert isinstance(request, Txn)
@@ -244,11 +307,17 @@ def _auth_message(request: AuthChange) -> Any:
         return rpc_pb2.AuthRoleAddRequest(name=request.name)
     if request.kind == kinds.AUTH_USER_GRANT_ROLE:
         return rpc_pb2.AuthUserGrantRoleRequest(user=request.name, role=request.role)
+    if request.kind == kinds.AUTH_USER_DELETE:
+        return rpc_pb2.AuthUserDeleteRequest(name=request.name)
+    if request.kind == kinds.AUTH_ROLE_DELETE:
+        return rpc_pb2.AuthRoleDeleteRequest(role=request.name)
+    if request.kind == kinds.AUTH_USER_REVOKE_ROLE:
+        return rpc_pb2.AuthUserRevokeRoleRequest(name=request.name, role=request.role)
     if request.kind == kinds.AUTH_ROLE_GRANT_PERMISSION:
-        permission = Permission(permType=Permission.READWRITE, key=request.key)
+        permission = Permission(permType=request.access, key=request.key, range_end=request.end)
         return rpc_pb2.AuthRoleGrantPermissionRequest(name=request.role, perm=permission)
     if request.kind == kinds.AUTH_ROLE_REVOKE_PERMISSION:
-        return rpc_pb2.AuthRoleRevokePermissionRequest(role=request.role, key=request.key)
+        return rpc_pb2.AuthRoleRevokePermissionRequest(role=request.role, key=request.key, range_end=request.end)
     if request.kind == kinds.AUTH_ENABLE:
         return rpc_pb2.AuthEnableRequest()
     return rpc_pb2.AuthDisableRequest()
@@ -262,32 +331,36 @@ def to_request_v2(request: V2Call) -> RequestV2:
 
 
 def _range_message(request: Range) -> rpc_pb2.RangeRequest:
-    return rpc_pb2.RangeRequest(
+    message = rpc_pb2.RangeRequest(
         key=request.key, range_end=request.end, revision=request.revision, serializable=request.is_serializable
     )
+    if (options := request.options) is not None:
+        message.limit, message.keys_only, message.count_only = options.limit, options.keys_only, options.count_only
+        message.min_mod_revision, message.max_mod_revision = options.mod_revisions
+        message.min_create_revision, message.max_create_revision = options.create_revisions
+        if options.sort_target:
+            message.sort_target, message.sort_order = SORT_TARGETS[options.sort_target], rpc_pb2.RangeRequest.ASCEND
+        if options.is_descending:
+            message.sort_order = rpc_pb2.RangeRequest.DESCEND
+    return message
 
 
 def _add_compare(message: rpc_pb2.TxnRequest, compare: Compare) -> None:
-    added = message.compare.add(key=compare.key, result=rpc_pb2.Compare.EQUAL)
-    if compare.target == VALUE:
-        added.target = rpc_pb2.Compare.VALUE
-        added.value = bytes(compare.operand)
-    elif compare.target == VERSION:
-        added.target = rpc_pb2.Compare.VERSION
-        added.version = int(compare.operand)
-    else:
-        added.target = rpc_pb2.Compare.MOD
-        added.mod_revision = int(compare.operand)
+    added = message.compare.add(key=compare.key, range_end=compare.end, result=COMPARE_RESULTS[compare.result])
+    added.target, field = _COMPARE_TARGETS[compare.target]
+    setattr(added, field, expand(compare.operand) if isinstance(compare.operand, bytes) else compare.operand)
 
 
-def _fill_op(message: rpc_pb2.RequestOp, op: Put | Delete | Range) -> None:
+def _fill_op(message: rpc_pb2.RequestOp, op: Op) -> None:
     _, body = to_proposal(op)
     if isinstance(op, Put):
         message.request_put.CopyFrom(body)
     elif isinstance(op, Delete):
         message.request_delete_range.CopyFrom(body)
-    else:
+    elif isinstance(op, Range):
         message.request_range.CopyFrom(body)
+    else:
+        message.request_txn = body.SerializeToString()
 
 
 # -- from the server
@@ -322,6 +395,7 @@ def read_answer(request: Request, answer: Answer | EtcdError) -> Response:
 
     Delete: ("deleted", n). Range: ("found", items). Txn: ("txn", succeeded, responses). LeaseGrant: ("granted", TTL).
     Renew: ("renewed", TTL). LeaseQuery: ("remaining", TTL). All others: ("ok",).
+    Previous items follow, if there are any; and a range's count and `more`, if its items do not tell them.
     An error of the state machine: ("error", its name).
     V2Call: ("v2", action, value, value before), or ("v2 error", number).
     """
@@ -335,14 +409,13 @@ def read_answer(request: Request, answer: Answer | EtcdError) -> Response:
         return ("renewed", int(answer.body))
     if isinstance(request, LeaseQuery):
         return ("remaining", int(answer.body))
+    if isinstance(request, Put):
+        return _read_put(rpc_pb2.PutResponse.FromString(answer.body))
     if isinstance(request, Delete):
-        return ("deleted", rpc_pb2.DeleteRangeResponse.FromString(answer.body).deleted)
+        return _read_delete(rpc_pb2.DeleteRangeResponse.FromString(answer.body))
     if isinstance(request, Range):
-        return ("found", _items(rpc_pb2.RangeResponse.FromString(answer.body)))
-    if not isinstance(request, Txn):
-        return ("ok",)
-    message = rpc_pb2.TxnResponse.FromString(answer.body)
-    return ("txn", message.succeeded, tuple([_read_op(op) for op in message.responses]))
+        return _read_range(rpc_pb2.RangeResponse.FromString(answer.body))
+    return _read_txn(answer.body) if isinstance(request, Txn) else ("ok",)
 
 
 def _read_v2_answer(answer: V2Answer) -> Response:
@@ -354,18 +427,35 @@ def _read_v2_answer(answer: V2Answer) -> Response:
     return ("v2", event.action, event.node.value, None if before is None else before.value)
 
 
+def _read_txn(body: bytes) -> Response:
+    message = rpc_pb2.TxnResponse.FromString(body)
+    return ("txn", message.succeeded, tuple([_read_op(op) for op in message.responses]))
+
+
 def _read_op(op: rpc_pb2.ResponseOp) -> Response:
     which = op.WhichOneof("response")
     if which == "response_put":
-        return ("ok",)
+        return _read_put(op.response_put)
     if which == "response_delete_range":
-        return ("deleted", op.response_delete_range.deleted)
-    return ("found", _items(op.response_range))
+        return _read_delete(op.response_delete_range)
+    return _read_range(op.response_range) if which == "response_range" else _read_txn(op.response_txn)
 
 
-def _items(message: rpc_pb2.RangeResponse) -> tuple[Item, ...]:
-    return tuple([_item(kv) for kv in message.kvs])
+def _read_put(message: rpc_pb2.PutResponse) -> Response:
+    return ("ok", read_item(message.prev_kv)) if message.HasField("prev_kv") else ("ok",)
 
 
-def _item(kv: KeyValue) -> Item:
-    return (kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version)
+def _read_delete(message: rpc_pb2.DeleteRangeResponse) -> Response:
+    return ("deleted", message.deleted, *map(read_item, message.prev_kvs))
+
+
+def _read_range(message: rpc_pb2.RangeResponse) -> Response:
+    return describe_range(tuple(map(read_item, message.kvs)), message.count, has_more=message.more)
+
+
+def describe_range(items: tuple[Item, ...], count: int, *, has_more: bool) -> Response:
+    return ("found", items, count, has_more) if has_more or count != len(items) else ("found", items)
+
+
+def read_item(kv: KeyValue) -> Item:
+    return (kv.key, shorten(kv.value), kv.create_revision, kv.mod_revision, kv.version)

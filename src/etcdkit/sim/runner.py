@@ -6,6 +6,7 @@ import gc
 import multiprocessing
 import os
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Final
 
 from etcdkit.sim.run import Outcome, run_seed
@@ -18,20 +19,24 @@ def run_seeds(seeds: Iterable[int], processes: int = 0) -> Iterator[Outcome]:
     """Yield the outcome of each seed, in order; `processes` run at a time, 0 for one per processor."""
     count = processes or os.cpu_count() or 1
     if count == 1:
-        yield from map(run_seed, seeds)
+        yield from map(_run_and_collect, seeds)
         return
     # Spawned, not forked: the caller may have threads.
-    with multiprocessing.get_context("spawn").Pool(count, initializer=_collect_between_seeds) as pool:
+    with multiprocessing.get_context("spawn").Pool(count, initializer=gc.freeze) as pool:
         yield from pool.imap(_run_and_collect, seeds, CHUNK_SEEDS)
 
 
-def _collect_between_seeds() -> None:
-    """Turn off automatic garbage collection, which costs a fifth of the time; a seed's garbage is small."""
-    gc.freeze()
+@contextmanager
+def collecting_afterwards() -> Iterator[None]:
+    """Turn off automatic garbage collection during a run: it costs a fifth of the time, and finds little."""
     gc.disable()
+    try:
+        yield
+    finally:
+        gc.collect()
+        gc.enable()
 
 
 def _run_and_collect(seed: int) -> Outcome:
-    outcome = run_seed(seed)
-    gc.collect()
-    return outcome
+    with collecting_afterwards():
+        return run_seed(seed)

@@ -27,6 +27,17 @@ class SegmentFile:
         self._versions: dict[int, list[bytes]] = {}  # sector -> its old versions since the last sync, oldest first
         self._sizes: list[int] = []  # old sizes of the file since the last sync, if it grew
         self._unsynced = range(0)  # the bytes that were written since the last sync
+        self.last_synced_start = 0  # of the bytes that the last sync has made durable
+
+    @property
+    def synced_end(self) -> int:
+        """Where the unsynced bytes begin, if there are any."""
+        return self._unsynced.start
+
+    @property
+    def is_tearable(self) -> bool:
+        """Whether a power cut can leave a part of a record."""
+        return len(self._versions) > 1
 
     @property
     def is_synced(self) -> bool:
@@ -43,6 +54,7 @@ class SegmentFile:
         self._unsynced = range(self._unsynced.start if self._unsynced else offset, end)
 
     def sync(self) -> None:
+        self.last_synced_start = self._unsynced.start or self.last_synced_start
         self._versions.clear()
         self._sizes.clear()
         self._unsynced = range(0)

@@ -3,6 +3,7 @@
 The donor's export and the rules (embed.self_repair.rules) are the shipped code; the requests between them are not. The
 donor is drawn at random, so it may lag or have no leader, and its snapshot may be old when it arrives. A power cut can
 interrupt each write of the repair. If no peer can help, the alarm was false, and the old store must still fit the log.
+A member whose log still begins with the first entry may rebuild its store from that instead.
 """
 
 from __future__ import annotations
@@ -17,12 +18,14 @@ from etcdkit.sim.backend import Database, Tables
 from etcdkit.sim.backend_jobs import VirtualExport
 from etcdkit.sim.clock import ProcessKilled, as_any
 from etcdkit.sim.cluster import SimulatedCluster
+from etcdkit.sim.cues import Rare
 from etcdkit.sim.disk import Disk
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.wal import VirtualWal
 from etcdkit.storage.backend.jobs.runner import JobError
 
 CORRUPT_SHARE: Final = 0.5  # of all restarts
+REBUILD_SHARE: Final = 0.5
 ATTEMPTS_MAX: Final = 5
 ATTEMPT_SECONDS: Final = 0.6
 
@@ -47,7 +50,18 @@ class RepairingCluster(SimulatedCluster):
         elif member not in self._attempts and member not in self.removed:
             self.trace.add(member, "corrupt")
             self._attempts[member] = 0
-            self._attempt(member, 0, ATTEMPTS_MAX)
+            disk = self.disks[member]
+            if not (disk.snapshots or disk.received) and self.rng.random() < REBUILD_SHARE:
+                self._rebuild(member)
+            else:
+                self._attempt(member, 0, ATTEMPTS_MAX)
+
+    def _rebuild(self, member: int) -> None:
+        self.disks[member].database = Database()
+        self._end_repair(member)
+        server = self.processes[member].server
+        server.state.applier.rebuild_index = server.recovered.hard_state.commit
+        self.cues.give(member, Rare.REBUILD)
 
     def _attempt(self, member: int, previous: int, attempts_left: int) -> None:
         if self._attempts.get(member) != previous:

@@ -5,10 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
+from itertools import groupby
 from typing import Any, Final
 
+from etcdkit.base.invariant import MemberRemoved
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.config import RaftConfig
+from etcdkit.raft.storage import SpilledPiece
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.consensus.interfaces import EntryApplier
 from etcdkit.server.consensus.loop import RaftLoop
@@ -20,12 +24,15 @@ from etcdkit.server.upkeep.compaction_policy import Compactor
 from etcdkit.sim.applier import ReportingApplier
 from etcdkit.sim.clock import ProcessLoop, as_any
 from etcdkit.sim.context import Context
+from etcdkit.sim.cues import Rare
 from etcdkit.sim.disk import Disk
 from etcdkit.sim.rules.member import ObservedMember
 from etcdkit.sim.rules.observer import MemberObserver
 from etcdkit.storage.backend.bucket_store import ServerBackend
 
 INVARIANT_TURNS: Final = 3
+# Those of the store and the watches are checked less often.
+STORE_INVARIANT_TURNS: Final = 30
 
 
 class SlowSlices:
@@ -63,16 +70,16 @@ class ObservedServer(Server):
         self.raft_core = self.raft._raft
         if context.settings.checkpoint_seconds:  # no flag sets it
             self.state.lessor._checkpoint_interval_seconds = context.settings.checkpoint_seconds
-        self.observer = MemberObserver(
-            ObservedMember(
-                context=context,
-                server=self,
-                raft=self.raft_core,
-                disk=disk,
-                durable=as_any(recovered.wal).durable,
-                clock_rate=as_any(environment.loop).rate,
-            )
+        self.observed = ObservedMember(
+            context=context,
+            server=self,
+            raft=self.raft_core,
+            disk=disk,
+            durable=as_any(recovered.wal).durable,
+            clock_rate=as_any(environment.loop).rate,
         )
+        as_any(backend).on_full = partial(self.observed.give, Rare.SNAPSHOT_WITHOUT_ROOM)
+        self.observer = MemberObserver(self.observed)
         self.observer.on_start()
 
     async def start(self, listener: ApiListener) -> None:
@@ -103,6 +110,9 @@ class ObservedServer(Server):
         self._turns += 1
         if self._turns % INVARIANT_TURNS == 0:
             self.raft._node.check_invariants()
+        if self._turns % STORE_INVARIANT_TURNS == 0:
+            self.watches.check_invariants()
+            self.store._keyspace.index.check_invariants()
 
     def _tick(self) -> None:
         super()._tick()
@@ -111,6 +121,24 @@ class ObservedServer(Server):
     def _run_slow_tasks(self) -> None:
         super()._run_slow_tasks()
         self.observer.leases.check_deadlines()
+        self.observer.waits.on_slow_tasks()
+        if self._context.settings.spilled_after_entries:
+            self._spill(self._context.settings.spilled_after_entries)
+
+    def _spill(self, entries_max: int) -> None:
+        """Replace applied entries by pieces, as `LogSpill` does after many megabytes. These need no files."""
+        storage = self.raft._storage
+        first, last = storage.spilled_index() + 1, self.raft.applied_index
+
+        def read(piece: list[Entry]) -> list[Entry]:
+            self.observed.give(Rare.SPILLED_ENTRIES)
+            return [Entry(entry.term, entry.index, entry.type, entry.data) for entry in piece]
+
+        if last - first >= entries_max:
+            pieces = [list(piece) for _, piece in groupby(storage.entries(first, last + 1), lambda entry: entry.term)]
+            storage.spill(
+                [SpilledPiece(each[0].index, each[-1].index, each[0].term, partial(read, each)) for each in pieces]
+            )
 
     def _on_restored(self) -> None:
         super()._on_restored()
@@ -127,6 +155,11 @@ class ObservedServer(Server):
         self.observer.after_change(entry)
         state = self.raft.conf_state
         self._context.trace.add(self.member_id, "conf", f"{entry.index}: {state.voters} learn {state.learners}")
+
+    def end(self, why: BaseException) -> None:
+        if isinstance(why, MemberRemoved):
+            self.observer.waits.check_removed()
+        super().end(why)
 
     def on_failure(self, error: BaseException) -> None:
         super().on_failure(error)

@@ -15,6 +15,7 @@ from etcdkit.sim.settings import (
     CAMPAIGN,
     CATCHUP_ENTRIES,
     CRASH,
+    FULL_DISK,
     HANGING_DISK,
     LULL,
     MEMBERS,
@@ -53,14 +54,21 @@ def vary(settings: Settings, rng: random.Random) -> Settings:
         settings,
         ambushes=tuple(ambushes),
         rare_troubles=tuple(rng.sample(AIMED_TROUBLES, rng.choice((0, 2)))),
-        checkpoint_seconds=rng.choice((0.3, 1.0)),
+        checkpoint_seconds=rng.choice((0.3, 0.3, 1.0, 1.0, 2.5)),
         held_partition_share=rng.choice((0.3, 0.9)),
-        voters_min=rng.choice((1, 2, 3, 3)),
+        voters_min=rng.choice((1, 2, 2, 3)),
         has_absent_members=rng.random() < 0.4,
         avoiding_leadership=rng.choice(((), (), (), (), (1,), (1, 2))),
         slow_disk_handover_seconds=rng.choice((0.0, 0.0, 0.0, 0.02)),
+        spilled_after_entries=rng.choice((0, 0, 2, 10)),
+        damage_check_seconds=2.0,
+        option_share=rng.choice((0.0, 0.4, 0.8)),
+        large_value_share=0.4 if rng.random() < 0.05 else 0.0,
+        has_tight_memory=rng.random() < 0.3,
     )
-    focus = rng.choice((None, _focus_on_elections, _focus_on_snapshots, _focus_on_members, _focus_on_leases))
+    focus = rng.choice(
+        (None, _focus_on_elections, _focus_on_snapshots, _focus_on_members, _focus_on_leases, _focus_on_store)
+    )
     if focus is not None:
         # Faults mask each other, and long replays leave little time for the rest.
         fewer = tuple([trouble for trouble in settings.troubles if rng.random() < 0.5])
@@ -103,7 +111,7 @@ def _focus_on_snapshots(settings: Settings, rng: random.Random) -> Settings:
         MemberAction.COMMIT: (PARTITION, STALLED_LINK, SLOW_APPLY),
         MemberAction.SNAPSHOT_SAVE: (TORN_WRITE, PARTITION),
         MemberAction.SNAPSHOT_SEND: (STALLED_LINK, TRANSFER, CAMPAIGN),
-        MemberAction.SNAPSHOT_RECEIVE: (TORN_WRITE, HANGING_DISK, CAMPAIGN),
+        MemberAction.SNAPSHOT_RECEIVE: (TORN_WRITE, TORN_WRITE, HANGING_DISK, CAMPAIGN, FULL_DISK),
     }
     return replace(
         _add_faults(settings, rng, (PARTITION, CRASH), likely),
@@ -122,14 +130,19 @@ def _focus_on_members(settings: Settings, rng: random.Random) -> Settings:
     """One change follows the other."""
     likely: dict[Cue, tuple[str, ...]] = {
         MemberAction.CHANGE_APPEND: (TORN_WRITE, TORN_WRITE, SLOW_APPLY, PARTITION, MEMBERS),
-        MemberAction.CHANGE_APPLY: (MEMBERS, MEMBERS, CRASH, CAMPAIGN),
+        MemberAction.CHANGE_APPLY: (MEMBERS, MEMBERS, MEMBERS, CRASH, CAMPAIGN),
         MemberAction.ELECTION: (MEMBERS,),
         Rare.UNAPPLIED_CHANGE: (CAMPAIGN,),
         Rare.SECOND_CHANGE_WRITE: (TORN_WRITE,),
+        Rare.REMOVED_LEADER: (MEMBERS, VISITORS),
     }
+    # A change needs a leader for several round trips, and more faults would leave none.
+    troubles = tuple(rng.sample(settings.troubles, min(2, len(settings.troubles))))
+    calmer = replace(settings, troubles=troubles, ambushes=(), loss=min(0.01, settings.loss))
     return replace(
-        _add_faults(settings, rng, (MEMBERS, MEMBERS, MEMBERS), likely),
-        trouble_seconds=0.5,
+        _add_faults(calmer, rng, (MEMBERS,) * 8, likely),
+        trouble_seconds=0.4,
+        chaos_seconds=9.0,
         think_seconds=rng.choice((0.2, 1.0)),  # each write records the commit index, which ends many rare states
     )
 
@@ -151,6 +164,36 @@ def _focus_on_leases(settings: Settings, rng: random.Random) -> Settings:
         alarm_share=0.0,
         has_quick_elections=True,
         held_partition_share=0.9,
+    )
+
+
+def _focus_on_store(settings: Settings, rng: random.Random) -> Settings:
+    """Many requests of all shapes succeed, and many watches see them: with permissions, large values or many keys."""
+    likely: dict[Cue, tuple[str, ...]] = {
+        MemberAction.COMPACTION: (CRASH, VISITORS, VISITORS),
+        Rare.HALF_APPLIED_ENTRY: (VISITORS, VISITORS, STRAY_SNAPSHOT),
+    }
+    calmer = replace(settings, ambushes=(), rare_troubles=(), trouble_seconds=3.0, loss=0.0, reordering=0.0)
+    if rng.random() < 0.5:
+        calmer = replace(calmer, auth_share=0.15)
+    else:
+        calmer = replace(calmer, large_value_share=0.6)
+    with_faults = _add_faults(calmer, rng, (CRASH,), likely)
+    return replace(
+        with_faults,
+        ambushes=tuple([replace(each, rest_seconds=2.0) for each in with_faults.ambushes]),
+        members=min(3, settings.members),
+        chaos_seconds=6.0,
+        clients=max(4, settings.clients),
+        watchers=rng.choice((2, 6)),
+        think_seconds=0.06,
+        read_share=0.4,
+        option_share=0.8,
+        bulk_share=rng.choice((0.0, 0.0, 0.01)),
+        compaction_share=rng.choice((0.0, 0.03, 0.08)),
+        lease_share=rng.choice((0.0, 0.2)),
+        has_lease_keepers=False,
+        v2_share=0.0,
     )
 
 

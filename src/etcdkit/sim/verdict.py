@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from itertools import pairwise
 
-from etcdkit.pb import rpc_pb2
+import google_crc32c
+
+from etcdkit.pb import kv_pb2, rpc_pb2
 from etcdkit.sim.agreement import check_logs_match
 from etcdkit.sim.applier import read_v2_tree
 from etcdkit.sim.cluster import SimulatedCluster
@@ -14,6 +16,7 @@ from etcdkit.sim.model import Model
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import ALL_KEYS, Range, read_answer, to_proposal
 from etcdkit.state.alarm import CORRUPT
+from etcdkit.storage.schema.buckets import KEY
 
 
 def judge(cluster: SimulatedCluster) -> list[str]:
@@ -36,6 +39,7 @@ def judge(cluster: SimulatedCluster) -> list[str]:
     processes = list(cluster.running())
     for process in processes:
         faults += _check_state(process, history.model)
+        faults += _check_records(process, history.model)
         faults += _check_v2_tree(process, history.model)
         faults += _check_leases(process, history.model)
     for first, second in pairwise(processes):
@@ -60,6 +64,25 @@ def _check_state(process: SimulatedProcess, model: Model) -> list[str]:
         return [f"{process.member_id} holds {found} at {store.current_revision}, not {model.items()}"]
     if max(0, store.compact_revision) != max(0, model.compacted):
         return [f"{process.member_id} is compacted at {store.compact_revision}, not {model.compacted}"]
+    return []
+
+
+def _check_records(process: SimulatedProcess, model: Model) -> list[str]:
+    """Compare the stored history after all compactions, and its hash, with the model."""
+    compacted = max(0, model.compacted)
+    kept = {(item[3], key) for key, item in model.history[compacted].items()}
+    kept |= {(at, key) for at in range(compacted, model.revision + 1) for key, _ in model.changes[at]}
+    live = {(item[3], key) for key, item in (model.history[-1] or model.history[compacted]).items()}
+    found, crc = set(), google_crc32c.value(b"key")
+    for record, value in process.backend.database.tables[KEY].items():
+        change = (int.from_bytes(record[:8]), kv_pb2.KeyValue.FromString(value).key)
+        found.add(change)
+        if change[0] > compacted or change in live:
+            crc = google_crc32c.extend(crc, record + value)
+    if found != kept:
+        return [f"{process.member_id} lacks the records {sorted(kept - found)}, and keeps {sorted(found - kept)}"]
+    if not process.server.store.hash_kv().agrees_with(crc):
+        return [f"{process.member_id} has {process.server.store.hash_kv()}, its records have the hash {crc}"]
     return []
 
 

@@ -36,6 +36,7 @@ class VirtualWal:
         self._faults = faults
         self._sync_seconds = sync_seconds  # returns how long a sync takes now
         self.on_commit_noted = on_commit_noted
+        self.before_next_sync: Callable[[], None] | None = None
         self.on_synced: Callable[[], None] = lambda: None
         self.on_entries: Callable[[int, list[Entry]], None] = lambda previous_term, entries: None
         self.on_snapshot_saved: Callable[[Snapshot], None] = lambda snapshot: None
@@ -109,6 +110,9 @@ class VirtualWal:
     def _sync(self) -> None:
         self.spent_seconds += self._sync_seconds()
         self._survive()
+        if self.before_next_sync is not None:
+            check, self.before_next_sync = self.before_next_sync, None
+            check()
         if not self._faults.skips_sync:
             self._disk.sync()
             self.durable.note_synced(self._written_number)

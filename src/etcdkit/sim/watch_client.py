@@ -1,39 +1,45 @@
-"""A watching client: it resumes its watch after each disconnect, and at the end checks etcd's guarantees.
+"""A watching client: one stream with a few watches. It resumes each after a disconnect, a cancel or a compaction.
 
-Guarantees, checked against the model's changes after the run
-  * ordered, unique     revisions only grow; no event comes twice, not even after a reconnect
-  * complete            no event of the watched keys is missing, up to the last revision that was reported
-  * atomic              the events of a revision come in one response
-  * bookmarkable        after a progress notification of revision r no event at or below r comes
-  * resumable           from any revision that is not compacted; otherwise the response names the compacted revision
+Now and then it reads nothing, asks for progress, cancels a watch, or moves to another member.
 """
 
 from __future__ import annotations
 
 import random
+from collections import deque
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final, Protocol
 
-from etcdkit.pb import kv_pb2, rpc_pb2
+from etcdkit.base.invariant import InvariantError
+from etcdkit.pb import rpc_pb2
 from etcdkit.sim.clock import Schedule
-from etcdkit.sim.model import Change, Model
+from etcdkit.sim.model import Model
 from etcdkit.sim.requests import ALL_KEYS
 from etcdkit.sim.settings import Settings
 from etcdkit.sim.trace import Trace
+from etcdkit.sim.watch_record import Event, Told, WatchRecord, read_event
 
-# Mean time that a client stays with one member, and the longest delay before it reconnects.
-STAY_SECONDS: Final = 4.0
+# Mean time between two actions of a client, and the longest delay before it reconnects.
+ACTION_SECONDS: Final = 1.0
 RECONNECT_SECONDS: Final = 0.3
-# Longest time for which a client reads nothing.
-HOLD_SECONDS_MAX: Final = 1.0
-
-Event = tuple[int, bytes, bytes | None]  # revision, key, new value
+# Longest times for which a client reads nothing. A compaction waits for it only during the shorter one.
+HOLD_SECONDS_MAX: Final = (1.0, 1.0, 4.0)
+# The watch id of a response to a progress request.
+WHOLE_STREAM: Final = -1
 
 
 class Streams(Protocol):
     """The watch streams of a member: `sim.watches`."""
 
-    def open(self, stream: int, key: bytes, end: bytes, start_revision: int, /) -> None: ...
+    @property
+    def compact_revision(self) -> int: ...
+
+    def create(self, stream: int, request: rpc_pb2.WatchCreateRequest, /) -> None: ...
+
+    def cancel(self, stream: int, watch_id: int, /) -> None: ...
+
+    def request_progress(self, stream: int, /) -> None: ...
 
     def close(self, stream: int, /) -> None: ...
 
@@ -45,17 +51,6 @@ class WatchHost(Protocol):
 
     @property
     def watches(self) -> Streams: ...
-
-
-class Told:
-    """One response: events, a progress notification, or a compaction that removed events of the watch."""
-
-    __slots__ = ("revision", "events", "compacted")
-
-    def __init__(self, revision: int, events: list[Event], compacted: int = 0) -> None:
-        self.revision = revision
-        self.events = events
-        self.compacted = compacted
 
 
 class WatchClient:
@@ -78,112 +73,123 @@ class WatchClient:
         self._connect = connect
         self._host: WatchHost | None = None
         self.stream = -1  # the current one; responses of older ones are ignored
-        whole = rng.random() < 0.5
-        self.key = ALL_KEYS if whole else b"k%d" % rng.randrange(settings.keys)
-        self.end = ALL_KEYS if whole else b""
-        self.start = 0  # first revision of the watch; 0 until the first response
-        self._next = 1 if rng.random() < 0.5 else 0
-        self.told: list[Told] = []
-        self.is_steady = False  # it no longer disconnects or pauses by itself
+        self.records = [_choose_watch(rng, settings) for _ in range(rng.choice((1, 1, 2, 4)))]
+        if rng.random() < 0.3:  # equal watches share their responses
+            self.records.append(replace(self.records[0], told=[]))
+        self._id_step = rng.choice((0, 100))  # 0: the member chooses the ids
+        self._last_id = 0
+        self._asked: deque[WatchRecord] = deque()  # not created yet
+        self._created: dict[int, WatchRecord] = {}  # by watch id
+        self._fragments: dict[int, list[Event]] = {}
+        self.is_steady = False  # it no longer disconnects, cancels or pauses
 
     def start_watching(self) -> None:
-        self._open()
-
-    # -- connections
-
-    def _open(self) -> None:
         self._host = self._connect(self, self._rng)
         if self._host is None:
-            self._schedule.call_later(RECONNECT_SECONDS, self._open)
+            self._schedule.call_later(RECONNECT_SECONDS, self.start_watching)
             return
-        self._trace.add(0, "watch", f"w{self.number} {self.key!r} from {self._next} by stream {self.stream}")
-        self._host.watches.open(self.stream, self.key, self.end, self._next)
-        self._schedule.call_later(self._rng.expovariate(1 / STAY_SECONDS), self._leave, self.stream)
+        self._asked, self._created, self._fragments = deque(), {}, {}
+        for record in self.records:
+            self._create(record)
+        self._act_later()
 
-    def _leave(self, stream: int) -> None:
-        """Disconnect, or read nothing for a while."""
+    def _create(self, record: WatchRecord) -> None:
+        assert self._host is not None
+        self._last_id += self._id_step
+        request = record.make_request(self._last_id)
+        self._trace.add(0, "watch", f"w{self.number} {record.key!r} from {request.start_revision} on {self.stream}")
+        self._asked.append(record)
+        self._host.watches.create(self.stream, request)
+
+    def _act_later(self) -> None:
+        self._schedule.call_later(self._rng.expovariate(1 / ACTION_SECONDS), self._act, self.stream)
+
+    def _act(self, stream: int) -> None:
         if stream != self.stream or self.is_steady or self._host is None:
             return
-        if self._rng.random() < 0.5:
-            self._host.watches.block(stream, self._rng.random() * HOLD_SECONDS_MAX)
-            self._schedule.call_later(self._rng.expovariate(1 / STAY_SECONDS), self._leave, stream)
-        else:
-            self._host.watches.close(stream)
+        self._act_later()
+        rng, dice, watches = self._rng, self._rng.random(), self._host.watches
+        if dice < 0.25:
+            watches.block(stream, rng.random() * rng.choice(HOLD_SECONDS_MAX))
+        elif dice < 0.4:
+            watches.close(stream)
             self.lose(stream)
+        elif dice < 0.6 and self._created:
+            watches.cancel(stream, rng.choice(list(self._created)))
+        else:
+            watches.request_progress(stream)
 
     def lose(self, stream: int) -> None:
         """The connection is lost: open another one."""
         if stream == self.stream:
             self.stream = -1
             self._host = None
-            self._schedule.call_later(RECONNECT_SECONDS * self._rng.random(), self._open)
+            self._schedule.call_later(RECONNECT_SECONDS * self._rng.random(), self.start_watching)
 
     # -- responses
 
     def take(self, stream: int, response: rpc_pb2.WatchResponse) -> None:
         if stream != self.stream:
             return
-        revision = response.header.revision
-        if response.compact_revision:
-            self._note(Told(revision, [], response.compact_revision))
-            self._next = response.compact_revision
-            self.lose(stream)
-        elif response.created:
-            if not self._next:
-                self._next = revision + 1
-            self.start = self.start or self._next
+        watch_id, revision = response.watch_id, response.header.revision
+        if response.created and not response.canceled and watch_id not in self._created:
+            self._created[watch_id] = self._asked.popleft()
+            self._created[watch_id].note_created(revision)
+        elif response.canceled and not response.created:
+            self._take_end(watch_id, response.compact_revision)
+        elif not response.created and watch_id == WHOLE_STREAM:
+            for known in self._created:
+                self._note(known, Told(revision, []))
+        elif not response.created and watch_id in self._created:
+            self._take_events(response)
         else:
-            events = [_read_event(event) for event in response.events]
-            self._note(Told(revision, events))
-            self._next = (events[-1][0] if events else revision) + 1
+            raise InvariantError(f"watcher {self.number} with watches {list(self._created)} gets {response}"[:1000])
 
-    def _note(self, told: Told) -> None:
-        self.told.append(told)
-        self._trace.add(0, "event", f"w{self.number} r{told.revision} c{told.compacted} {told.events}")
+    def _take_events(self, response: rpc_pb2.WatchResponse) -> None:
+        assert self._host is not None
+        watch_id = response.watch_id
+        events = self._fragments.pop(watch_id, []) + list(map(read_event, response.events))
+        if response.fragment and self._created[watch_id].has_fragments:
+            self._fragments[watch_id] = events
+        else:
+            self._note(watch_id, Told(response.header.revision, events, 0, self._host.watches.compact_revision))
+
+    def _take_end(self, watch_id: int, compacted: int) -> None:
+        if watch_id in self._created:  # a compaction may have ended it before our cancel did
+            if compacted:
+                self._note(watch_id, Told(0, [], compacted))
+            self._create(self._created.pop(watch_id))
+
+    def _note(self, watch_id: int, told: Told) -> None:
+        self._created[watch_id].note(told)
+        self._trace.add(0, "event", f"w{self.number}/{watch_id} r{told.revision} c{told.compacted} +{len(told.events)}")
 
     # -- checks
 
     def knows(self, revision: int) -> bool:
-        """Return whether the client got all events up to `revision`."""
-        return self._next > revision
+        """Return whether all its watches got all events up to `revision`."""
+        return all(record.next_revision > revision for record in self.records)
 
     def check(self, model: Model) -> list[str]:
         """Return the violated guarantees."""
-        faults: list[str] = []
-        position = self.start
-        for told in self.told:
-            fault, position = self._check_told(model, told, position)
-            if fault:
-                faults.append(f"watch {self.number} of {self.key!r}: {fault}")
-                break
-        return faults
-
-    def _check_told(self, model: Model, told: Told, position: int) -> tuple[str, int]:
-        """Return what is wrong with a response, and the next `position`: the first revision not reported yet."""
-        if told.compacted:
-            if told.compacted > model.compacted:
-                return f"told that {told.compacted} is compacted, the log says {model.compacted}", position
-            return "", max(position, told.compacted)
-        last = told.events[-1][0] if told.events else told.revision
-        if last > model.revision:
-            return f"told of revision {last}, the log ends at {model.revision}", position
-        expected = self.expected(model, position, last)
-        if told.events != expected:
-            return f"told {told.events}, but from {position} to {last} there is {expected}", position
-        return "", max(position, last + 1)
-
-    def expected(self, model: Model, first: int, last: int) -> list[Event]:
+        faults = [(record, record.find_fault(model)) for record in self.records]
         return [
-            (revision, key, value)
-            for revision in range(max(first, 2), last + 1)
-            for key, value in model.changes[revision]
-            if self._wants((key, value))
+            f"watch {self.number} of {record.key!r} to {record.end!r}: {fault}" for record, fault in faults if fault
         ]
 
-    def _wants(self, change: Change) -> bool:
-        return bool(self.end) or change[0] == self.key
 
-
-def _read_event(event: kv_pb2.Event) -> Event:
-    kv = event.kv
-    return (kv.mod_revision, kv.key, None if event.type == kv_pb2.Event.DELETE else kv.value)
+def _choose_watch(rng: random.Random, settings: Settings) -> WatchRecord:
+    first = rng.randrange(settings.keys)
+    key, end = b"k%d" % first, rng.choice((b"", b"", b"k%d" % (first + rng.randrange(1, 4)), ALL_KEYS))
+    if rng.random() < 0.3:
+        key = end = ALL_KEYS
+    dice = rng.random()
+    return WatchRecord(
+        key=key,
+        end=end,
+        has_previous=rng.random() < 0.4,
+        has_puts=dice > 0.1,
+        has_deletes=dice < 0.85,
+        has_fragments=rng.random() < 0.5,
+        start=rng.choice((0, 1, rng.randrange(2, 40))),
+    )

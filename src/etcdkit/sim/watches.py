@@ -7,13 +7,17 @@ from collections.abc import Callable
 from typing import Final
 
 from etcdkit.pb import rpc_pb2
-from etcdkit.server.server import Server
 from etcdkit.sim.applier import SLICE_SECONDS
 from etcdkit.sim.clock import ProcessLoop
+from etcdkit.sim.cues import Rare
+from etcdkit.sim.server import ObservedServer
 from etcdkit.state.watch.response import Fanout
 
 # Longest pause between two steps for unsynced watchers.
 STEP_SECONDS_MAX: Final = 0.1
+# With tight memory: the share of claims that must wait, and how long at most.
+REFUSED_SHARE: Final = 0.3
+REFUSAL_SECONDS_MAX: Final = 0.3
 
 
 class WatchStreams:
@@ -21,7 +25,7 @@ class WatchStreams:
 
     def __init__(
         self,
-        server: Server,
+        server: ObservedServer,
         loop: ProcessLoop,
         rng: random.Random,
         on_watch: Callable[[int, rpc_pb2.WatchResponse], None],
@@ -33,21 +37,44 @@ class WatchStreams:
         self._streams: dict[int, int] = {}  # number in the watchable store -> in the cluster
         self._own_streams: dict[int, int] = {}
         self._is_step_due = False
+        if server.observed.context.settings.has_tight_memory:
+            server.watches.limit_memory(self._has_room, lambda: rng.choice((1, 100, 1 << 20)))
 
-    def open(self, stream: int, key: bytes, end: bytes, start_revision: int) -> None:
-        """Open a stream with one watch."""
-        self._enter(lambda: self._open(stream, key, end, start_revision))
+    @property
+    def compact_revision(self) -> int:
+        return self._server.store.compact_revision
 
-    def _open(self, stream: int, key: bytes, end: bytes, start_revision: int) -> None:
-        watches = self._server.watches
-        own_stream = watches.open_stream()
-        self._streams[own_stream] = stream
-        self._own_streams[stream] = own_stream
-        watches.create(
-            own_stream,
-            rpc_pb2.WatchCreateRequest(key=key, range_end=end, start_revision=start_revision, progress_notify=True),
-        )
+    def create(self, stream: int, request: rpc_pb2.WatchCreateRequest) -> None:
+        """Add a watch. The first one opens the stream."""
+        self._enter(lambda: self._create(stream, request))
+
+    def _create(self, stream: int, request: rpc_pb2.WatchCreateRequest) -> None:
+        server = self._server
+        if stream not in self._own_streams:
+            self._own_streams[stream] = server.watches.open_stream()
+            self._streams[self._own_streams[stream]] = stream
+        if request.start_revision > server.store.current_revision + 1:
+            server.observed.give(Rare.WATCH_OF_FUTURE)
+        elif 0 < request.start_revision < self.compact_revision:
+            server.observed.give(Rare.WATCH_OF_COMPACTED)
+        server.watches.create(self._own_streams[stream], request)
         self.write()
+
+    def cancel(self, stream: int, watch_id: int) -> None:
+        def cancel() -> None:
+            self._server.watches.cancel(self._own_streams[stream], watch_id)
+            self.write()
+
+        self._enter(cancel)
+
+    def request_progress(self, stream: int) -> None:
+        def request() -> None:
+            if not self._server.watches.is_synced(self._own_streams[stream]):
+                self._server.observed.give(Rare.PROGRESS_WHILE_BEHIND)
+            self._server.watches.request_progress(self._own_streams[stream])
+            self.write()
+
+        self._enter(request)
 
     def close(self, stream: int) -> None:
         self._enter(lambda: self._close(stream))
@@ -68,6 +95,17 @@ class WatchStreams:
     def _unblock(self, stream: int, own_stream: int) -> None:
         if self._own_streams.get(stream) == own_stream:
             self._server.watches.unblock(own_stream)
+            self.write()
+
+    def _has_room(self, own_stream: int, size_bytes: int, is_recent: bool) -> bool:
+        has_room = self._rng.random() >= REFUSED_SHARE
+        if not has_room:
+            self._loop.call_later(self._rng.random() * REFUSAL_SECONDS_MAX, self._resume, own_stream)
+        return has_room
+
+    def _resume(self, own_stream: int) -> None:
+        if own_stream in self._streams:
+            self._server.watches.resume(own_stream)
             self.write()
 
     def write(self) -> None:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from etcdkit.sim.auth_model import ROLE, ROOT, SETUP, USER, AuthModel
-from etcdkit.sim.requests import AuthChange, Login
+from etcdkit.sim.auth_model import ROLE, ROOT, SETUP, USER, AuthModel, Use
+from etcdkit.sim.requests import ALL_KEYS, READ, WRITE, AuthChange, Login
 from etcdkit.state.request import proposal as kinds
 
+A, B, ALL = Use(WRITE, b"a"), Use(WRITE, b"b"), Use(WRITE, ALL_KEYS, ALL_KEYS)
 NOBODY: Login = (b"", 0)
 GRANT_A = AuthChange(kinds.AUTH_ROLE_GRANT_PERMISSION, role=ROLE, key=b"a")
 REVOKE_A = AuthChange(kinds.AUTH_ROLE_REVOKE_PERMISSION, role=ROLE, key=b"a")
@@ -20,7 +21,7 @@ def make_model() -> AuthModel:
 
 
 def test_nothing_is_refused_while_authentication_is_off() -> None:
-    assert AuthModel().check(NOBODY, [b"a", b""]) == ""
+    assert AuthModel().check(NOBODY, [A, ALL]) == ""
 
 
 def test_it_cannot_be_enabled_without_root() -> None:
@@ -34,18 +35,30 @@ def test_it_cannot_be_enabled_without_root() -> None:
 def test_a_user_may_use_granted_keys_and_root_all() -> None:
     model = make_model()
     user, root = (USER, model.revision), (ROOT, model.revision)
-    assert model.check(user, [b"a"]) == "" and model.check(root, [b"a", b"b", b""]) == ""
-    assert model.check(user, [b"a", b"b"]) == model.check(user, [b""]) == "PermissionDenied"
-    assert model.check((b"stranger", model.revision), [b"a"]) == "PermissionDenied"
-    assert model.check(NOBODY, [b"a"]) == "UserEmpty"
+    assert model.check(user, [A]) == "" and model.check(root, [A, B, ALL]) == ""
+    assert model.check(user, [A, B]) == model.check(user, [ALL]) == "PermissionDenied"
+    assert model.check((b"stranger", model.revision), [A]) == "PermissionDenied"
+    assert model.check(NOBODY, [A]) == "UserEmpty"
+
+
+def test_permissions_that_touch_cover_a_range_and_only_for_their_access() -> None:
+    model = make_model()
+    for key, end in ((b"b", b"d"), (b"d", b"f"), (b"g", ALL_KEYS)):
+        grant = AuthChange(kinds.AUTH_ROLE_GRANT_PERMISSION, role=ROLE, key=key, end=end, access=READ)
+        model.change(grant, (ROOT, model.revision))
+    user = (USER, model.revision)
+
+    assert model.check(user, [Use(READ, b"b", b"f"), Use(READ, b"h", ALL_KEYS)]) == ""
+    for use in (Use(READ, b"b", b"h"), Use(READ, b"f"), Use(READ, b"a", b"c"), B):
+        assert model.check(user, [use]) == "PermissionDenied"
 
 
 def test_each_change_of_permissions_ends_older_logins() -> None:
     model = make_model()
     old = (USER, model.revision)
     assert model.change(REVOKE_A, (ROOT, model.revision)) == ""
-    assert model.check(old, [b"a"]) == "AuthOldRevision"
-    assert model.check((USER, model.revision), [b"a"]) == "PermissionDenied"
+    assert model.check(old, [A]) == "AuthOldRevision"
+    assert model.check((USER, model.revision), [A]) == "PermissionDenied"
 
 
 def test_only_root_changes_anything_while_authentication_is_on() -> None:

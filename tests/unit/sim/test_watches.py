@@ -28,8 +28,8 @@ def test_each_stream_gets_the_events_of_its_keys_old_and_new() -> None:
     cluster, leader, streams, seen = make_streams()
     asker = Asker(cluster)
     asker.ask(leader.member_id, Put(b"a", b"1"))
-    streams.open(10, ALL_KEYS, ALL_KEYS, 1)
-    streams.open(11, b"b", b"", 0)
+    streams.create(10, rpc_pb2.WatchCreateRequest(key=ALL_KEYS, range_end=ALL_KEYS, start_revision=1))
+    streams.create(11, rpc_pb2.WatchCreateRequest(key=b"b"))
     asker.ask(leader.member_id, Put(b"a", b"2"))
     asker.ask(leader.member_id, Put(b"b", b"3"))
     assert sorted(seen) == [(10, 2), (10, 3), (10, 4), (11, 4)]
@@ -37,7 +37,7 @@ def test_each_stream_gets_the_events_of_its_keys_old_and_new() -> None:
 
 def test_a_closed_stream_gets_nothing_more() -> None:
     cluster, leader, streams, seen = make_streams()
-    streams.open(10, ALL_KEYS, ALL_KEYS, 0)
+    streams.create(10, rpc_pb2.WatchCreateRequest(key=b"a"))
     streams.close(10)
     streams.close(10)
     Asker(cluster).ask(leader.member_id, Put(b"a", b"1"))
@@ -46,7 +46,7 @@ def test_a_closed_stream_gets_nothing_more() -> None:
 
 def test_a_client_that_reads_nothing_gets_its_events_later() -> None:
     cluster, leader, streams, seen = make_streams()
-    streams.open(10, ALL_KEYS, ALL_KEYS, 0)
+    streams.create(10, rpc_pb2.WatchCreateRequest(key=b"a"))
     streams.block(10, 1.0)
     Asker(cluster).ask(leader.member_id, Put(b"a", b"1"))
     assert seen == []

@@ -3,7 +3,8 @@
 Rules
   * A candidate is a voter, has applied each membership change that it knows to be committed, and describes its log
     truthfully.
-  * With pre-vote, it raises its term only if a quorum has agreed, or the leader has told it to.
+  * With pre-vote, it raises its term only if a quorum has agreed, or the leader has told it to. Without pre-vote,
+    only after an election timeout without a leader: a suspicion must not cost a term.
   * A leader has the votes of a quorum, in its term.
   * It commits only what a quorum has acknowledged in its term. Its own copy counts once it is on disk.
   * It assumes of a follower only what that one has acknowledged, and sends it no commit index beyond that by heartbeat.
@@ -59,6 +60,7 @@ class LeaderRules:
         self._votes: set[tuple[int, int]] = set()  # term and voter
         self._pre_votes: set[tuple[int, int]] = set()
         self._told_to_campaign = 0  # in this term
+        self._silent_ticks = 0  # since a leader's last message
         self._campaign = (0, FOLLOWER)  # the last term and role that were checked
         self.led = LedTerm()
 
@@ -67,6 +69,8 @@ class LeaderRules:
         led = self.led
         if message.type in (MSG_APP_RESP, MSG_HEARTBEAT_RESP) and message.term == led.term:
             led.heard_at[message.from_] = led.ticks
+        elif message.type in (MSG_APP, MSG_HEARTBEAT) and message.term >= self._raft.term:
+            self._silent_ticks = 0
         if message.reject:
             return
         if message.type == MSG_VOTE_RESP:
@@ -94,11 +98,19 @@ class LeaderRules:
         elif raft.role != FOLLOWER and self._campaign != (raft.term, raft.role):
             self._campaign = (raft.term, raft.role)
             self._check_candidate()
-            if raft.role == CANDIDATE and raft.config.pre_vote and self._told_to_campaign != raft.term - 1:
-                self._check_pre_votes()
+            if raft.role == CANDIDATE and self._told_to_campaign != raft.term - 1:
+                self._check_new_term()
 
-    def _check_pre_votes(self) -> None:
+    def note_clock_jump(self) -> None:
+        """The simulator lets the member campaign now."""
+        self._silent_ticks = self._raft.config.election_tick
+
+    def _check_new_term(self) -> None:
         raft = self._raft
+        if not raft.config.pre_vote:
+            if self._silent_ticks < raft.config.election_tick and not self._member.server._is_only_voter:
+                self._member.fail(f"has raised its term {self._silent_ticks} ticks after a message of its leader")
+            return
         # As upstream, a late pre-vote for the term before counts, too.
         voters = {voter for term, voter in self._pre_votes if term >= raft.term - 1}
         if not is_quorum(voters | {raft.id}, self._member.voters):
@@ -160,6 +172,7 @@ class LeaderRules:
 
     def on_tick(self) -> None:
         member, raft, led = self._member, self._raft, self.led
+        self._silent_ticks += 1
         if raft.role != LEADER or raft.term != led.term or not raft.config.check_quorum or raft.id not in member.voters:
             return
         led.ticks += 1

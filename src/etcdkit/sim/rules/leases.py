@@ -5,7 +5,7 @@ Rules
     that of its checkpoint, and an election timeout more.
   * A leader renews or expires a lease only within an election timeout of a round that has confirmed it. Beyond that,
     the client gets a TTL that is shorter by the excess.
-  * A renewal needs a lease that has not expired, and never shortens it.
+  * A renewal needs a lease that has not expired, and never shortens it. One that was quick is not refused afterwards.
   * Each TTL that a client gets comes from a renewal after its request, and each "not found" from a round after it.
   * No deadline and no checkpoint ends before a promise.
   * Expiries and checkpoints enter the log only in the term that has decided them.
@@ -25,6 +25,7 @@ from etcdkit.sim.requests import ClientOperation, LeaseCall, Renew
 from etcdkit.sim.rules.member import ObservedMember
 from etcdkit.sim.rules.promises import BackedRenewal
 from etcdkit.sim.rules.reads import ReadRules
+from etcdkit.state.lease.lessor import NotPrimary
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
 
@@ -45,6 +46,9 @@ class LeaseRules:
         lessor = self._lessor = member.server.state.lessor
         self._promote, self._renew, self._take_expired = lessor.promote, lessor.renew, lessor.expired
         vars(lessor).update(promote=self._on_promote, renew=self._on_renew, expired=self._on_expired)
+        primary = member.server.leases.primary
+        self._keep_alive, self._renewed_in_event = primary.renew, 0
+        vars(primary).update(renew=self._on_keep_alive)
 
     # -- the lessor
 
@@ -69,7 +73,7 @@ class LeaseRules:
             member.fail(f"renews lease {lease_id}, whose revocation may be on its way")
         elif lease.deadline < max(deadline, now + ttl):
             member.fail(f"renews lease {lease_id} to {lease.deadline - now:.3f} s; it had {deadline - now:.3f} s")
-        late_seconds = self._find_lateness()
+        late_seconds, self._renewed_in_event = self._find_lateness(), self._schedule.number
         self._promises.renewals[lease_id].append(
             BackedRenewal(self._schedule.now, member.raft.term, ttl - late_seconds)
         )
@@ -79,6 +83,17 @@ class LeaseRules:
         if late_seconds:
             member.give(Rare.LATE_RENEWAL)
         return ttl
+
+    async def _on_keep_alive(self, lease_id: int) -> int:
+        """Its caller would try again, and so hide the refusal, unless all links are slow."""
+        arrived_at = self._schedule.now
+        try:
+            return await self._keep_alive(lease_id)
+        except NotPrimary:
+            is_quick = (self._schedule.now - arrived_at) * self._member.clock_rate < self._timeout_seconds
+            if is_quick and self._renewed_in_event == self._schedule.number:
+                self._member.fail(f"renews lease {lease_id} in time, and then refuses the keep-alive")
+            raise
 
     def _on_expired(self, now: float, limit: int) -> list[int]:
         expired = self._take_expired(now, limit)

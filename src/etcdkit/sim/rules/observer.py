@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from typing import NamedTuple
 
+from etcdkit.base.errors import AuthOldRevision, Compacted, FutureRev
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
 from etcdkit.raft.constants import LEADER, MSG_PROP, MSG_READ_INDEX_RESP, MSG_SNAP, MSG_VOTE, MSG_VOTE_RESP
@@ -19,9 +21,19 @@ from etcdkit.sim.rules.member import ObservedMember
 from etcdkit.sim.rules.reads import ReadRules
 from etcdkit.sim.rules.states import summarize
 from etcdkit.sim.rules.steps import check_step, read_fields
+from etcdkit.sim.rules.waits import WaitRules
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request.proposal import Proposal
+
+
+class Arrival(NamedTuple):
+    """A request, and what was true when it arrived."""
+
+    operation: ClientOperation
+    committed: int  # in the cluster
+    revision: int  # at the member
+    compact_revision: int
 
 
 class MemberObserver:
@@ -35,7 +47,9 @@ class MemberObserver:
         self._durability = DurabilityRules(member)
         self.reads = ReadRules(member, self.leading)
         self.leases = LeaseRules(member, self.reads)
-        self._requests: dict[int, tuple[ClientOperation, int]] = {}  # by number, with the commit index at its arrival
+        self.waits = WaitRules(member)
+        self._requests: dict[int, Arrival] = {}  # by number
+        self._compact_revision = member.server.store.compact_revision
 
     def look(self) -> None:
         self.leading.look()
@@ -54,6 +68,8 @@ class MemberObserver:
         member.give(MemberAction.START)
         if member.list_changes(server.backend.consistent_index):
             member.give(Rare.RESTART_WITH_CHANGE)
+        if server.store.is_compacting:
+            member.give(Rare.RESTART_IN_COMPACTION)
 
     def _check_restored(self, index: int, term: int) -> None:
         server, own_id = self._member.server, self._raft.id
@@ -61,6 +77,7 @@ class MemberObserver:
         if server.raft.pending_snapshot_index <= index:  # otherwise raft has the voters of the next snapshot
             self._history.configurations.check(own_id, index, server.raft.conf_state)
         self._history.states.read_keys(own_id, server.state)
+        self._history.states.read_keys(own_id, server.state, max(1, server.store.compact_revision))
         self._history.states.check(own_id, server.backend.consistent_index, summarize(server.state))
 
     # -- messages
@@ -109,12 +126,21 @@ class MemberObserver:
 
     def _on_proposed(self, entry: Entry, term: int, *, is_forwarded: bool) -> None:
         proposal, history = entry.request, self._history
+        if entry.type != ENTRY_NORMAL:
+            self.waits.note_change(entry)
         if not isinstance(proposal, Proposal):  # only the entries of this member have it
             return
+        self._note_authors()
         if history.attempts.note(self._raft.id, entry, term, history.committed_term):
             self._member.give(Rare.RETRY)
         if proposal.request_id not in history.authors:
             self.leases.check_proposed(entry, proposal, is_forwarded=is_forwarded)
+
+    def _note_authors(self) -> None:
+        """A write that has waited for its admission got its request id only then."""
+        for request_id, call_id in self._member.server.service._waiting.items():
+            if call_id > 0:
+                self._history.authors[request_id] = call_id
 
     def on_write(self, previous_term: int, entries: Sequence[Entry]) -> None:
         """These entries are about to be written to the WAL."""
@@ -149,6 +175,11 @@ class MemberObserver:
         self.leading.check_progress()
         self._durability.check_turn()
         self.leases.check_turn()
+        self.waits.check_turn()
+        if member.server.store.is_compacting:
+            self._note_compaction()
+        if member.server.state.applier.unfinished_index and member.server.store.is_writing:
+            member.give(Rare.HALF_APPLIED_ENTRY)
         applied, stored = member.server.raft.applied_index, member.server.backend.consistent_index
         if stored < applied:
             member.fail(f"has applied {applied}, and its store counts only {stored}")
@@ -156,6 +187,14 @@ class MemberObserver:
             member.give(Rare.UNAPPLIED_CHANGE)
             if raft.election_elapsed + 1 >= raft.config.election_tick:
                 self.on_election_due()
+
+    def _note_compaction(self) -> None:
+        store = self._member.server.store
+        if store.compact_revision > self._compact_revision:
+            self._compact_revision = store.compact_revision
+            self._member.give(MemberAction.COMPACTION)
+            if store.watch_hold < store.compact_revision:
+                self._member.give(Rare.COMPACTION_BEFORE_WATCH)
 
     def on_election_due(self) -> None:
         if self._has_unapplied_change():
@@ -175,18 +214,35 @@ class MemberObserver:
         applier = self._member.server.state.applier
         self._check_restored(applier.consistent_index, applier.term)
         self._durability.check_files()
+        if self._member.server.watches.watcher_count:
+            self._member.give(Rare.SNAPSHOT_UNDER_WATCH)
 
     # -- clients
 
     def on_request(self, operation: ClientOperation) -> None:
-        self._requests[operation.number] = (operation, self._history.committed_index)
+        store, committed = self._member.server.store, self._history.committed_index
+        self._requests[operation.number] = Arrival(operation, committed, store.current_revision, store.compact_revision)
 
     def on_result(self, number: int, result: Result) -> None:
-        operation, committed = self._requests.pop(number)
-        request, applied = operation.request, self._member.server.raft.applied_index
-        if not isinstance(result, Answer):
-            return
-        if isinstance(request, LeaseGrant):
-            self.leases.note_granted(operation, request.lease, read_answer(request, result)[1])
-        elif isinstance(request, Range) and not request.is_serializable and applied < committed:
-            self._member.fail(f"reads at {applied}, but {committed} was committed before: {operation}")
+        arrival = self._requests.pop(number)
+        request = arrival.operation.request
+        if isinstance(result, AuthOldRevision):
+            self._member.give(Rare.OUTDATED_LOGIN)
+        if isinstance(request, Range):
+            self._check_read(arrival, request, result)
+        elif isinstance(request, LeaseGrant) and isinstance(result, Answer):
+            self.leases.note_granted(arrival.operation, request.lease, read_answer(request, result)[1])
+
+    def _check_read(self, arrival: Arrival, request: Range, result: Result) -> None:
+        member, server, operation = self._member, self._member.server, arrival.operation
+        operation.auth_revision = server.auth.revision if server.auth.is_enabled else 0
+        if isinstance(result, Answer):
+            if not request.is_serializable and server.raft.applied_index < arrival.committed:
+                applied = server.raft.applied_index
+                member.fail(f"reads at {applied}, but {arrival.committed} was committed before: {operation}")
+            if 0 < request.revision < arrival.compact_revision:
+                member.fail(f"reads a revision that it has compacted: {operation}")
+        elif isinstance(result, Compacted) and request.revision >= server.store.compact_revision:
+            member.fail(f"takes a revision for compacted that is not: {operation}")
+        elif isinstance(result, FutureRev) and request.revision <= arrival.revision:
+            member.fail(f"takes a revision for future that it has: {operation}")

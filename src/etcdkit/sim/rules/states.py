@@ -51,10 +51,10 @@ class StateSummaries:
         self._by_index: dict[int, StateSummary] = {}
         self._reads: list[tuple[int, int, Response]] = []  # member, revision, all keys
 
-    def read_keys(self, member: int, state: StateMachine) -> None:
-        request = Range(ALL_KEYS, ALL_KEYS)
+    def read_keys(self, member: int, state: StateMachine, revision: int = 0) -> None:
+        request = Range(ALL_KEYS, ALL_KEYS, revision)
         answer = state.store.range(to_proposal(request)[1])
-        self._reads.append((member, answer.revision, read_answer(request, answer)))
+        self._reads.append((member, revision or answer.revision, read_answer(request, answer)))
 
     def check_keys(self, model: Model) -> list[str]:
         """Return the faults of those reads, after the run."""
