@@ -7,6 +7,7 @@ import tomllib
 from tests.reference import REPOSITORY
 from tools.mutation.__main__ import HARMLESS, find_all_mutants
 from tools.mutation.guards import find_mutants, shuffle
+from tools.mutation.record import Tally, load, save
 
 SOURCE = """
 def admit(age, calls):
@@ -26,7 +27,7 @@ from tools.mutation import guards, planting, trial
 
 trial.HANG_SECONDS = 0.2
 mutants, run = guards.find_mutants(Path(sys.argv[1]), "door.py"), trial.Trial()
-planting.plant(mutants, run.choose)
+planting.plant(mutants, run.choose, run.live)
 sys.path.append(str(Path(sys.argv[1]).parent))
 from door import admit
 
@@ -71,6 +72,28 @@ def test_a_sample_keeps_its_order_if_other_guards_go(tmp_path):
 
     assert shuffle(mutants[1:], 0) == [mutant for mutant in shuffle(mutants, 0) if mutant != mutants[0]]
     assert shuffle(mutants, 0) != shuffle(mutants, 1)
+
+
+def test_a_later_call_runs_only_the_seeds_that_were_not_tried(tmp_path):
+    faults = {1: "", 3: "", 4: "wrong", 6: ""}  # in the other seeds, it makes no difference
+
+    def run(tally, runs_max):
+        seeds = []
+        for seed in range(8):
+            if tally.needs(seed, runs_max):
+                seeds.append(seed)
+                was_tried = tally.may_run(seed, runs_max)
+                tally.note(seed, faults.get(seed), was_tried=was_tried)
+        return seeds
+
+    first = Tally()
+    assert run(first, runs_max=1) == list(range(8)) and not first.fault
+    save(tmp_path / "record.json", {"mutant": first})
+    second = load(tmp_path / "record.json")["mutant"]
+
+    assert run(second, runs_max=1) == []
+    assert run(second, runs_max=10) == [3, 4]
+    assert (second.runs, second.fault, second.found_by) == (3, "wrong", 4)
 
 
 def test_the_harmless_mutants_exist():

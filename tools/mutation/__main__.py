@@ -1,12 +1,14 @@
 """Changes one guard at a time in the code that the simulator runs, and counts the changes that ordinary seeds find.
 
     python -m tools.mutation --seeds 50                  a sample of 100 mutants; a second call goes on from its record
-    python -m tools.mutation --first 100                 the next 100, which share none with those
+    python -m tools.mutation --runs 10                   tries each in 10 seeds, and notes the other ones that it needs
+    python -m tools.mutation --first 1000                another sample, which shares no mutant with that
     python -m tools.mutation --simulator d2ee36ba        the same mutants, and the simulator of that commit
     python -m tools.mutation --only raft/reads.py        the mutants whose names contain this text
     python -m tools.mutation --coverage --seeds 200      no sample: lists each guard that always decided the same way
 
-A mutant stops at the first seed that finds it. Those in tests/sim/harmless_mutants.toml are not run.
+Each seed runs once for all mutants, and a mutant is tried only in seeds in which it decides otherwise than its guard.
+It stops at the first seed that finds it. Those in tests/sim/harmless_mutants.toml are not run.
 """
 
 from __future__ import annotations
@@ -14,12 +16,10 @@ from __future__ import annotations
 import argparse
 import gc
 import importlib
-import json
 import subprocess
 import sys
 import tempfile
 import tomllib
-from dataclasses import asdict, dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -28,47 +28,57 @@ from etcdkit.base.stale_build import prefer_sources
 from tools.environment import REPOSITORY
 from tools.mutation.guards import Mutant, find_mutants, shuffle
 from tools.mutation.planting import plant
+from tools.mutation.record import Tally, load, save
 from tools.mutation.trial import Trial
 
 PACKAGE: Final = REPOSITORY / "src" / "etcdkit"
 HARMLESS: Final = REPOSITORY / "tests" / "sim" / "harmless_mutants.toml"
-# What decides about replication, durability, reads, leases and membership.
+# What the simulator runs, and what decides about data: replication, durability, reads, leases, membership, the store,
+# watches and permissions.
 MUTATED: Final = (
     "raft/*.py",
+    "server/bootstrap/hard_state.py",
     "server/consensus/*.py",
     "server/leases/*.py",
-    "server/snapshot/*.py",
     "server/membership/failover.py",
     "server/membership/peers.py",
     "server/membership/quorum_checks.py",
     "server/membership/reconfiguration.py",
     "server/membership/removals.py",
-    "server/bootstrap/hard_state.py",
-    "server/requests/read_index.py",
     "server/replay.py",
+    "server/requests/read_index.py",
+    "server/requests/reads.py",
+    "server/snapshot/*.py",
     "server/turn_end.py",
+    "state/alarm.py",
     "state/apply/applier.py",
     "state/apply/membership.py",
+    "state/apply/state_machine.py",
+    "state/auth/checks.py",
+    "state/auth/grants.py",
+    "state/auth/management.py",
+    "state/auth/store.py",
     "state/lease/*.py",
+    "state/mvcc/*.py",
+    "state/watch/*.py",
+    "storage/wal/encoder.py",
+    "storage/wal/reader.py",
+    "storage/wal/replay.py",
+    "storage/wal/segment.py",
+    "storage/wal/stored_entries.py",
 )
-# The simulator replaces these, or they only describe, or a seed is too small for them.
-LEFT_OUT: Final = (
-    "describe.py",
-    "status.py",
-    "disk_thread.py",
-    "heartbeat_delay.py",
-    "export_stream.py",
-    "log_spill.py",
-)
-
-
-@dataclass(slots=True)
-class Tally:
-    """What the seeds before `next_seed` have shown of one mutant."""
-
-    next_seed: int = 0
-    runs: int = 0  # seeds in which it made a difference
-    fault: str = ""  # of the last one
+# Files and functions that docs/internals/simulator.md lists as not simulated, and those that only describe.
+LEFT_OUT: Final = {
+    "texts": "describe.py status.py name_alarm",
+    "replaced": "disk_thread.py heartbeat_delay.py export_stream.py log_spill.py _read_verified",
+    "client APIs": "validate.py intervals.py range_chunks.py encode_steps is_txn_readonly is_txn_serializable "
+    "split_envelope check_lease_view check_lease_list check_proposal list_alarms",
+    "passwords and tokens": "_reload_passwords find_token find_token_again password_hash _authenticate "
+    "change_password _read_password _describe_user _describe_role _has_role",
+    "offline commands": "offline_hash.py",
+}
+# The report counts the mutants that so many seeds have found.
+REPORTED_SEEDS: Final = (1, 5, 20, 200, 2000)
 
 
 def main() -> int:
@@ -80,8 +90,7 @@ def main() -> int:
         mutants = shuffle(mutants, options.sample)[options.first : options.first + options.count]
     name = "coverage" if options.coverage else "score"
     record = options.record or REPOSITORY / "build" / "mutation" / f"{name}-{options.simulator or 'checkout'}.json"
-    known = json.loads(record.read_text()) if record.exists() else {}
-    tallies = {name: Tally(**fields) for name, fields in known.items()}
+    tallies = load(record)
     harmless = {name for names in tomllib.loads(HARMLESS.read_text()).values() for name in names}
     with tempfile.TemporaryDirectory() as folder:
         if options.simulator:
@@ -93,8 +102,10 @@ def main() -> int:
 
 
 def find_all_mutants() -> list[Mutant]:
-    paths = [path for pattern in MUTATED for path in sorted(PACKAGE.glob(pattern)) if path.name not in LEFT_OUT]
-    return [mutant for path in paths for mutant in find_mutants(path, str(path.relative_to(PACKAGE)))]
+    left_out = {name for names in LEFT_OUT.values() for name in names.split()}
+    paths = [path for pattern in MUTATED for path in sorted(PACKAGE.glob(pattern)) if path.name not in left_out]
+    mutants = [mutant for path in paths for mutant in find_mutants(path, str(path.relative_to(PACKAGE)))]
+    return [mutant for mutant in mutants if mutant.function not in left_out]
 
 
 def _parse_arguments() -> argparse.Namespace:
@@ -121,45 +132,44 @@ def _use_simulator(commit: str, folder: str) -> None:
 
 def _run_seeds(mutants: list[Mutant], tallies: dict[str, Tally], record: Path, options: argparse.Namespace) -> None:
     trial = Trial()
-    plant(mutants, trial.choose)
+    plant(mutants, trial.choose, trial.live)
     make_run: Any = importlib.import_module("etcdkit.sim.run").Run
     own = [tallies.setdefault(mutant.name, Tally()) for mutant in mutants]
-    runs_max = 1 if options.coverage else options.runs
-    record.parent.mkdir(parents=True, exist_ok=True)
+    runs_max = 0 if options.coverage else options.runs
     gc.freeze()
     gc.disable()  # as in sim.runner
     for seed in range(options.seeds):
-        due = [
-            at for at, tally in enumerate(own) if tally.next_seed == seed and not tally.fault and tally.runs < runs_max
-        ]
+        due = [at for at, tally in enumerate(own) if tally.needs(seed, runs_max)]
+        if options.coverage:
+            due = [at for at in due if not own[at].untried]
         if not due:
             continue
-        run = make_run(seed)
-        clock = partial(getattr, run.schedule, "now")
-        fault, faults = trial.run(due, run.find_fault, clock, forks=not options.coverage)
+        run, only_noted = make_run(seed), {at for at in due if not own[at].may_run(seed, runs_max)}
+        fault, faults = trial.run(due, run.find_fault, partial(getattr, run.schedule, "now"), only_noted)
         if fault:
             print(f"seed {seed} is left out, because it fails without a mutant: {fault[:200]}", flush=True)
             faults = {}
         for at in due:
-            own[at].next_seed, own[at].fault = seed + 1, faults.get(at, "")
-            own[at].runs += at in faults
-        record.write_text(json.dumps({name: asdict(tally) for name, tally in tallies.items()}, indent=1))
-        print(f"seed {seed}: {len(faults)} tried, {sum(map(bool, faults.values()))} found", file=sys.stderr, flush=True)
+            own[at].note(seed, faults.get(at), was_tried=at not in only_noted)
+        save(record, tallies)
+        found = sum(map(bool, faults.values()))
+        print(f"seed {seed}: {len(faults)} made a difference, {found} found", file=sys.stderr, flush=True)
+        del run
         gc.collect()
 
 
 def _report(mutants: list[Mutant], tallies: dict[str, Tally], harmless: set[str], *, is_coverage: bool) -> None:
     others = {mutant.name: tallies[mutant.name] for mutant in mutants if mutant.name not in harmless}
     for name, tally in sorted(others.items()):
-        if not tally.runs:
+        if not (tally.runs or tally.untried):
             print(f"made no difference in {tally.next_seed} seeds: {name}")
         elif not tally.fault and not is_coverage:
-            print(f"survived {tally.runs} of {tally.next_seed} seeds: {name}")
+            print(f"survived {tally.runs} of {tally.next_seed} seeds, {len(tally.untried)} not tried yet: {name}")
     if not is_coverage:
-        found = sum(bool(tally.fault) for tally in others.values())
-        print(
-            f"{len(mutants)} mutants, {len(mutants) - len(others)} harmless; found {found} of the other {len(others)}"
-        )
+        seeds = [tally.found_by for tally in others.values() if tally.fault]
+        counts = ", ".join(f"{sum(seed < limit for seed in seeds)} below seed {limit}" for limit in REPORTED_SEEDS)
+        print(f"{len(mutants)} mutants, {len(mutants) - len(others)} harmless")
+        print(f"found {len(seeds)} of the other {len(others)}: {counts}")
 
 
 if __name__ == "__main__":

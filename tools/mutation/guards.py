@@ -32,6 +32,7 @@ class Mutant:
 
     name: str
     path: Path
+    function: str
     span: Span
     # What replaces the guard: "True" or "False"; a comparison of its operands, such as "a <= b"; or "a" or "b".
     replacement: str
@@ -51,7 +52,8 @@ def find_mutants(path: Path, label: str) -> list[Mutant]:
             for node, replacement in _find_changes(statement, is_condition=False, returns_bool=returns_bool):
                 name = f"{label} {function.name}: {ast.unparse(node)} => {replacement}"
                 seen[name] += 1
-                mutants.append(Mutant(name + f" ({seen[name]})" * (seen[name] > 1), path, span_of(node), replacement))
+                name += f" ({seen[name]})" * (seen[name] > 1)
+                mutants.append(Mutant(name, path, function.name, span_of(node), replacement))
     return mutants
 
 

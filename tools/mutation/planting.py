@@ -1,8 +1,8 @@
 """Imports modules with many mutants at once. Each of their guards computes both results, and asks which one counts.
 
-    a < b      becomes      (lambda a, b: _choose_result(7, a < b, a <= b))(a, b)
+    a < b      becomes      (lambda a, b: _choose_result(7, a < b, a <= b))(a, b) if 7 in _live_mutants else a < b
 
-The operands are evaluated once, so a guard keeps its side effects.
+The operands are evaluated once, so a guard keeps its side effects. A mutant that is not live costs almost nothing.
 """
 
 from __future__ import annotations
@@ -16,15 +16,15 @@ from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from pathlib import Path
 from types import CodeType, ModuleType
 
-from tools.mutation.guards import Mutant, span_of
+from tools.mutation.guards import Mutant, Span, span_of
 
 # Gets the position of a mutant in its list, the guard's result and the mutant's. Returns one of them.
 Choose = Callable[[int, object, object], object]
 
 
-def plant(mutants: Sequence[Mutant], choose: Choose) -> None:
-    """From now on, import modules with these mutants."""
-    vars(builtins)["_choose_result"] = choose
+def plant(mutants: Sequence[Mutant], choose: Choose, live: set[int]) -> None:
+    """From now on, import modules with these mutants. `choose` is asked only about those that are in `live`."""
+    vars(builtins).update(_choose_result=choose, _live_mutants=live)
     sys.meta_path.insert(0, _Finder(mutants))
 
 
@@ -36,20 +36,24 @@ def compile_with(mutants: Sequence[Mutant], path: Path) -> CodeType:
 
 class _Rewriter(ast.NodeTransformer):
     def __init__(self, mutants: Sequence[Mutant], path: Path) -> None:
-        self._mutants = [(number, mutant) for number, mutant in enumerate(mutants) if mutant.path == path]
+        self._by_span: dict[Span, list[tuple[int, str]]] = {}  # number and replacement
+        for number, mutant in enumerate(mutants):
+            if mutant.path == path:
+                self._by_span.setdefault(mutant.span, []).append((number, mutant.replacement))
 
     def visit(self, node: ast.AST) -> ast.AST:
         node = self.generic_visit(node)
         if not isinstance(node, ast.expr):
             return node
-        here = [(number, mutant.replacement) for number, mutant in self._mutants if mutant.span == span_of(node)]
+        here = self._by_span.get(span_of(node))
         if not here:
             return node
         operands, result = _split(node, [replacement for _, replacement in here])
         for number, replacement in here:
             result = f"_choose_result({number}, {result}, {replacement})"
         function = ast.parse(f"lambda {', '.join('ab'[: len(operands)])}: {result}", mode="eval").body
-        return ast.copy_location(ast.Call(function, operands, []), node)
+        is_live = ast.parse(" or ".join(f"{number} in _live_mutants" for number, _ in here), mode="eval").body
+        return ast.copy_location(ast.IfExp(is_live, ast.Call(function, operands, []), node), node)
 
 
 def _split(node: ast.expr, replacements: list[str]) -> tuple[list[ast.expr], str]:

@@ -10,35 +10,40 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from typing import Final, NoReturn
 
 # A child hangs if its virtual time stands still for so much CPU time.
-HANG_SECONDS: Final = 2.0
+HANG_SECONDS: Final = 4.0
 # A child that only takes long is ended after so many of those intervals. It has found nothing.
-INTERVALS_MAX: Final = 10
+INTERVALS_MAX: Final = 5
 FAULT_BYTES_MAX: Final = 300
 
 
 class Trial:
-    """Mutants are given by their numbers. `choose` is for `planting.plant`."""
+    """Mutants are given by their numbers. `choose` and `live` are for `planting.plant`."""
 
     def __init__(self) -> None:
-        self._waiting: set[int] = set()  # have made no difference in this run yet
+        self.live: set[int] = set()  # those that have made no difference in this run yet; in a child, the active one
         self._active: int | None = None  # in a child
         self._faults: dict[int, str] = {}
-        self._forks = True
+        self._only_noted: Container[int] = ()
         self._clock: Callable[[], float] = float
         self._pipe = -1
 
     def run(
-        self, mutants: Iterable[int], find_fault: Callable[[], str], clock: Callable[[], float], *, forks: bool = True
+        self,
+        mutants: Iterable[int],
+        find_fault: Callable[[], str],
+        clock: Callable[[], float],
+        only_noted: Container[int] = (),
     ) -> tuple[str, dict[int, str]]:
         """Return the fault of the run without a mutant, and that of each mutant that has made a difference.
 
-        An empty text means no fault. `clock` returns the virtual time. Without `forks`, no mutant is tried.
+        An empty text means no fault. `clock` returns the virtual time. The mutants in `only_noted` are not tried.
         """
-        self._waiting, self._faults, self._clock, self._forks = set(mutants), {}, clock, forks
+        self.live.update(mutants)
+        self._faults, self._clock, self._only_noted = {}, clock, only_noted
         try:
             fault = find_fault()
         except BaseException as error:
@@ -47,13 +52,13 @@ class Trial:
             fault = repr(error)
         if self._active is not None:
             self._end_child(fault)
-        self._waiting = set()
+        self.live.clear()
         return fault, self._faults
 
     def choose(self, number: int, original: object, mutated: object) -> object:
-        if number in self._waiting and original != mutated:
-            self._waiting.remove(number)
-            self._faults[number] = self._fork(number) if self._forks else ""
+        if self._active is None and number in self.live and original != mutated:
+            self.live.remove(number)
+            self._faults[number] = "" if number in self._only_noted else self._fork(number)
         return mutated if number == self._active else original
 
     def _fork(self, number: int) -> str:
@@ -63,7 +68,9 @@ class Trial:
         pid = os.fork()
         if pid == 0:
             asyncio._set_running_loop(loop)  # asyncio forgets it in a child
-            self._active, self._waiting = number, set()
+            self._active = number
+            self.live.clear()
+            self.live.add(number)
             self._watch(self._clock(), INTERVALS_MAX)
             return ""
         os.close(self._pipe)
