@@ -333,7 +333,7 @@ class SimulatedCluster:
         for member in members:
             if member.id in self.disks or not self._absent_urls.isdisjoint(member.peer_urls):
                 continue
-            may_be_late = member.is_learner and self.schedule.now < self.settings.chaos_seconds
+            may_be_late = member.is_learner and self._context.is_chaos
             if not (may_be_late and self.rng.random() < LATE_LEARNER_SHARE):
                 disk = fresh_disk([], HardState())
                 disk.remotes = tuple(members)

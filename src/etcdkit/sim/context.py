@@ -31,3 +31,8 @@ class Context:
     announced: dict[int, str]  # the version of each member's last process
     on_result: Callable[[int, Result], None]  # (operation number, result for its client)
     on_watch: Callable[[int, rpc_pb2.WatchResponse], None]  # (stream number in the cluster, one response)
+
+    @property
+    def is_chaos(self) -> bool:
+        """Whether the first phase of the run goes on."""
+        return self.schedule.now < self.settings.chaos_seconds

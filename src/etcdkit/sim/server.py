@@ -131,7 +131,8 @@ class ObservedServer(Server):
         first, last = storage.spilled_index() + 1, self.raft.applied_index
 
         def read(piece: list[Entry]) -> list[Entry]:
-            self.observed.give(Rare.SPILLED_ENTRIES)
+            if self._context.is_chaos:  # the verdict reads them, too
+                self.observed.give(Rare.SPILLED_ENTRIES)
             return [Entry(entry.term, entry.index, entry.type, entry.data) for entry in piece]
 
         if last - first >= entries_max:

@@ -44,6 +44,11 @@ class WatchStreams:
     def compact_revision(self) -> int:
         return self._server.store.compact_revision
 
+    @property
+    def _is_chaos(self) -> bool:
+        """Afterwards, watchers catch up at full speed: healing has a time limit."""
+        return self._server.observed.context.is_chaos
+
     def create(self, stream: int, request: rpc_pb2.WatchCreateRequest) -> None:
         """Add a watch. The first one opens the stream."""
         self._enter(lambda: self._create(stream, request))
@@ -98,7 +103,7 @@ class WatchStreams:
             self.write()
 
     def _has_room(self, own_stream: int, size_bytes: int, is_recent: bool) -> bool:
-        has_room = self._rng.random() >= REFUSED_SHARE
+        has_room = not self._is_chaos or self._rng.random() >= REFUSED_SHARE
         if not has_room:
             self._loop.call_later(self._rng.random() * REFUSAL_SECONDS_MAX, self._resume, own_stream)
         return has_room
@@ -118,7 +123,7 @@ class WatchStreams:
                         self._on_watch(self._streams[own_stream], rpc_pb2.WatchResponse.FromString(data))
         if watches.has_work and not self._is_step_due:
             self._is_step_due = True
-            seconds = SLICE_SECONDS if self._server.watches.has_unsent_revisions() else STEP_SECONDS_MAX
+            seconds = STEP_SECONDS_MAX if self._is_chaos and not watches.has_unsent_revisions() else SLICE_SECONDS
             self._loop.call_later(seconds * self._rng.random(), self._step)
 
     def _step(self) -> None:
