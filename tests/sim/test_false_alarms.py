@@ -2,6 +2,7 @@
 
 import pytest
 
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry
 from etcdkit.raft.constants import MSG_APP, MSG_PROP
 from etcdkit.sim import auto_join
 from etcdkit.sim.agreement import SharedHistory
@@ -9,6 +10,7 @@ from etcdkit.sim.auto_join import AutoJoinCluster
 from etcdkit.sim.cluster import SimulatedCluster
 from etcdkit.sim.requests import Compact, Delete
 from etcdkit.sim.run import Run
+from etcdkit.state.members.change import remove_change
 from etcdkit.state.mvcc.hash_kv import KvHash
 from tests.sim import auto_join_scripts
 from tests.sim.planting import Bug, Patch
@@ -67,6 +69,20 @@ def acknowledged_entry_is_replaced_before_its_write(run):
 
 def test_an_acknowledgement_may_leave_after_its_entry_was_replaced():
     assert ScriptedRun(acknowledged_entry_is_replaced_before_its_write, seed=0).find_fault() == ""
+
+
+@script()
+def leader_is_removed_during_the_probes(run):
+    leader, *_ = run.wait_idle()
+    change = remove_change(leader.member_id).SerializeToString()
+    leader.server.raft_loop.propose(Entry(0, 0, ENTRY_CONF_CHANGE, change))  # A request would first hand over.
+    run.wait(lambda: leader.server.raft.is_removed_leader)
+    run.cluster.network.cut = {(other, leader.member_id) for other in run.cluster.processes}  # Nobody tells it yet.
+    run._ask(run.cluster, leader.member_id, run.new_put())
+
+
+def test_a_removed_leader_need_not_answer_a_probe():
+    assert ScriptedRun(leader_is_removed_during_the_probes, seed=0).find_fault() == ""
 
 
 # For each script: its rule removed, and the false alarm.

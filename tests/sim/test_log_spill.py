@@ -1,13 +1,16 @@
 """Seeds in which a leader keeps so few bytes in memory that followers get their entries from its temporary files."""
 
+from dataclasses import replace
+
 from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.snapshot import log_compaction, log_spill
 from etcdkit.sim.__main__ import describe_failure
-from etcdkit.sim.run import run_seed
+from etcdkit.sim.run import Run, run_seed
 from etcdkit.sim.wal import VirtualSnapshotter
 from etcdkit.storage.spill_file import SpillFile
 
-SEEDS = 4
+SEEDS_MIN = 4
+SEEDS_MAX = 100
 
 
 def test_no_seed_finds_a_fault(tmp_path, monkeypatch):
@@ -28,9 +31,13 @@ def test_no_seed_finds_a_fault(tmp_path, monkeypatch):
     monkeypatch.setattr(log_spill, "SpillFile", CountedFile)
     monkeypatch.setattr(VirtualSnapshotter, "directory", tmp_path, raising=False)
 
-    for seed in range(SEEDS):
-        outcome = run_seed(seed)
+    for seed in range(SEEDS_MAX):
+        outcome = run_seed(seed, settings=replace(Run(seed).settings, spilled_after_entries=0))  # only to files
         while files:  # a simulated crash closes nothing
             files.pop().close()
+
         assert not outcome.fault, describe_failure(outcome)
-    assert len(reads) > SEEDS
+        if seed + 1 >= SEEDS_MIN and len(reads) > SEEDS_MIN:
+            break
+
+    assert len(reads) > SEEDS_MIN

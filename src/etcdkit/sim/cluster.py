@@ -374,6 +374,8 @@ class SimulatedCluster:
         process = self.processes.get(member)
         if process is None:
             return False
+        if process.server.raft.is_removed_leader and not self._context.is_chaos:
+            self.removed.add(member)  # it refuses writes until it is told, and healing must not expect more of it
         process.submit(operation)
         return True
 
