@@ -3,7 +3,7 @@
 from etcdkit.server.consensus.inflight_proposals import InflightProposals
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.consensus.waiting_proposals import WaitingProposals
-from tests.sim.planting import Bug, Patch
+from tests.sim.planting import Bug, Patch, sends_snapshots
 
 RIGHT_PROPOSE = WaitingProposals.propose
 
@@ -22,5 +22,7 @@ FAILOVER_BUGS = {
     "a proposal is retried before an entry of the new term is applied": Bug(
         patch=Patch(WaitingProposals, "propose", retry_at_the_leader_change)
     ),
-    "a proposal is retried after a snapshot": Bug(patch=Patch(InflightProposals, "on_snapshot", lambda self: None)),
+    "a proposal is retried after a snapshot": Bug(
+        patch=Patch(InflightProposals, "on_snapshot", lambda self: None), needs=sends_snapshots
+    ),
 }

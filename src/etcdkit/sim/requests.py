@@ -191,7 +191,7 @@ class AuthChange:
     role: bytes = b""
     key: bytes = b""
     end: bytes = b""
-    access: Permission.Type = READ_WRITE
+    access: Permission.Type.ValueType = READ_WRITE
 
 
 LeaseCall = Renew | LeaseQuery
