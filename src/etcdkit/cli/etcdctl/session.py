@@ -242,6 +242,9 @@ class Session(CommandSession):
                 self.flags.set(key, text)
         except ValueError as error:
             raise Exit(BAD_ARGS, str(error)) from None
+        if not (self.flags.is_given("endpoints") or self.flags.string("discovery-srv")):
+            # The default endpoint could be another cluster, and would get the password.
+            raise Exit(BAD_ARGS, f"an empty --discovery-srv leaves context {name!r} without servers: pass --endpoints")
 
     def _make_client(
         self,

@@ -88,6 +88,14 @@ def test_the_variables_of_the_output_still_count(capsys):
     assert capsys.readouterr().err == ""
 
 
+@pytest.mark.parametrize("name", ["prod", "dns"])
+def test_an_empty_domain_does_not_lead_to_the_default_endpoint(name):
+    with pytest.raises(Exit, match="without servers"):
+        settled(f"--context={name} --discovery-srv=")
+
+    assert settled(f"--context={name} --discovery-srv= --endpoints=c:3").endpoints == ["c:3"]
+
+
 def test_servers_come_from_the_flags_or_from_the_context(monkeypatch):
     listed = {"x.test": ["https://x:1"], "y.test": ["https://y:1"]}
     monkeypatch.setattr(discovery, "find_endpoints", lambda domain, *_, **__: listed[domain])
