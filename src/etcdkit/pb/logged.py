@@ -1,8 +1,8 @@
 """Parses the requests in log entries, with any unknown fields that upstream accepts.
 
-Upstream 3.5 and 3.6 copy a client's unknown fields into the entry, unread. They accept more there than the protobuf
-library does: tags of up to ten bytes, and groups of any depth, with any field numbers. To refuse such an entry would
-stop the member, or let it diverge.
+Upstream 3.5 and 3.6 copy a client's unknown fields into the entry, unread, and from there into a user's record. They
+accept more than the protobuf library does: tags of up to ten bytes, and groups of any depth, with any field numbers. To
+refuse such an entry or record would stop the member, or let it diverge.
 """
 
 from __future__ import annotations

@@ -24,6 +24,7 @@ from etcdkit.admin.archive.folder import read_bucket
 from etcdkit.admin.errors import AdminError, reason_of
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb import auth_pb2, kv_pb2
+from etcdkit.pb.logged import parse_logged
 from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused, check_digest
 from etcdkit.storage.bolt.reader import BoltReader, Item
 from etcdkit.storage.schema import buckets, meta, records
@@ -156,7 +157,7 @@ def _verify_leases(reader: BoltReader) -> set[int]:
 def _verify_auth(reader: BoltReader, summary: ArchiveSummary) -> None:
     try:
         roles = {key: auth_pb2.Role.FromString(value) for key, value in _items(reader, buckets.AUTH_ROLES)}
-        users = {key: auth_pb2.User.FromString(value) for key, value in _items(reader, buckets.AUTH_USERS)}
+        users = {key: parse_logged(auth_pb2.User, value) for key, value in _items(reader, buckets.AUTH_USERS)}
     except DecodeError:
         raise ArchiveDamaged("a user or a role cannot be decoded") from None
     names = [(name, role.name) for name, role in roles.items()] + [(name, user.name) for name, user in users.items()]

@@ -13,6 +13,7 @@ from typing import Final
 
 from etcdkit.base.errors import RoleNotFound, UserNotFound
 from etcdkit.pb import auth_pb2
+from etcdkit.pb.logged import parse_logged
 from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema import buckets, meta
 
@@ -32,7 +33,7 @@ class AuthRecords:
 
     def find_user(self, name: bytes) -> auth_pb2.User | None:
         value = self._backend.get(buckets.AUTH_USERS, name) if name else None
-        return None if value is None else auth_pb2.User.FromString(value)
+        return None if value is None else parse_logged(auth_pb2.User, value)
 
     def get_user(self, name: bytes) -> auth_pb2.User:
         """Raise UserNotFound."""
@@ -49,7 +50,7 @@ class AuthRecords:
 
     def users(self) -> Iterator[auth_pb2.User]:
         for _, value in list(self._backend.scan(buckets.AUTH_USERS, b"", None)):
-            yield auth_pb2.User.FromString(value)
+            yield parse_logged(auth_pb2.User, value)
 
     # -- roles
 

@@ -9,6 +9,7 @@ from google.protobuf.message import DecodeError
 from etcdkit.pb.auth_pb2 import Role, User
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.lease_pb2 import Lease
+from etcdkit.pb.logged import parse_logged
 from etcdkit.pb.rpc_pb2 import AlarmMember
 from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.schema.buckets import Bucket
@@ -75,7 +76,7 @@ def _is_lease(key: bytes, value: bytes) -> bool:
 
 def _has_name(kind: type[User | Role], key: bytes, value: bytes) -> bool:
     try:
-        return bool(key) and kind.FromString(value).name == key
+        return bool(key) and parse_logged(kind, value).name == key
     except DecodeError:
         return False
 
@@ -90,7 +91,7 @@ def _find_alarm(key: bytes) -> Bucket | None:
 def _find_auth_bucket(key: bytes, value: bytes) -> Bucket | None:
     """Users and roles look alike, except for the password."""
     try:
-        user = User.FromString(value)
+        user = parse_logged(User, value)
         if user.name == key and (user.password.startswith(_HASHED_PASSWORD) or user.options.no_password):
             return buckets.AUTH_USERS
         return buckets.AUTH_ROLES if Role.FromString(value).name == key else None

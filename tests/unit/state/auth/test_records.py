@@ -46,3 +46,13 @@ def test_the_settings(tmp_path: Path) -> None:
     records.put_enabled(enabled=False)
     assert backend.get(buckets.AUTH, b"authEnabled") == b"\0"
     backend.close()
+
+
+def test_a_user_whom_upstream_stored_with_a_tag_of_six_bytes(tmp_path):
+    backend = Backend.open(tmp_path)
+    backend.put(buckets.AUTH_USERS, b"u", bytes.fromhex("0a0175 2209 0801 f88080808000 01"))
+    records = AuthRecords(backend)
+
+    expected = auth_pb2.User(name=b"u", options=auth_pb2.UserAddOptions(no_password=True))
+    assert [records.find_user(b"u"), *records.users()] == [expected, expected]
+    backend.close()
