@@ -31,6 +31,7 @@ from tests.e2e.doctor.test_doctor_advice import add_flags, flags_in, paste, rest
 from tests.e2e.slow_disk import changing_disk, set_sync_ms
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference_cluster import STEADY_FLAG
 
 # Doctor waits this long for each member that is down. On a busy machine it is asked again.
 HASTY_SECONDS = 2
@@ -395,10 +396,10 @@ STATES = {
     two_members_were_forced_to_be_new_clusters: {"size": 2},
     a_former_member_still_runs: {"size": 2},
     one_member_was_restored_alone: {"size": 3},
-    keys_differ: {"size": 2},
-    users_differ: {"size": 2},
-    roles_differ: {"size": 2},
-    the_alarm_corrupt: {"size": 2},
+    keys_differ: {"size": 2, "flags": [STEADY_FLAG]},
+    users_differ: {"size": 2, "flags": [STEADY_FLAG]},
+    roles_differ: {"size": 2, "flags": [STEADY_FLAG]},
+    the_alarm_corrupt: {"size": 2, "flags": [STEADY_FLAG]},
     the_alarm_nospace: {"size": 1, "flags": ["--quota-backend-bytes=4000000"]},
     a_certificate_has_expired: {"size": 1, "tls": True},
 }

@@ -249,10 +249,11 @@ def test_calls_beyond_the_limit_are_refused_until_handlers_really_end() -> None:
 def test_expired_call_is_answered_and_late_answers_are_dropped() -> None:
     waiting: list[Call] = []
     pair = Pair(unary=waiting.append)
+    before = monotonic()
     call = pair.start(b"x", metadata=[(b"grpc-timeout", b"10S")])
     pair.exchange()
     deadline = waiting[0].deadline
-    assert deadline is not None and 5 < deadline - monotonic() <= 10
+    assert deadline is not None and before + 9.9 <= deadline <= monotonic() + 10
 
     pair.server_endpoint.expire(deadline - 1)
     assert not waiting[0].closed
