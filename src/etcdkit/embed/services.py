@@ -59,7 +59,7 @@ class Services:
         self._refusing: list[GrpcServer] = []
         api = self._api = build_grpc_api(server, config, GuardedScheduler(loop, server.raft_loop))
         # Peer ports serve gRPC, too, and they open first.
-        api.interceptors.set_closed(is_closed=bool(config.initial_root_password_file))
+        api.interceptors.set_closed(is_closed=bool(config.initial_root_password_file) and not server.auth.is_enabled)
         if tracing is not None:
             api.interceptors.put_first(tracing.interceptor.wrap)
             api.dispatcher.on_proposal = tracing.interceptor.note_proposal

@@ -155,6 +155,26 @@ def test_a_member_that_waits_answers_only_monitors(tmp_path):
         member.kill()
 
 
+def test_with_authentication_on_the_peer_port_answers_without_a_quorum(tmp_path):
+    with plan_cluster(tmp_path, (OURS, flags_for(tmp_path, "secret")), (None, [])) as cluster:
+        member, other = cluster.members
+        other.start(wait=False)
+        member.start()
+        other.kill()
+        member.stop()
+
+        member.start(wait=False)
+
+        def is_asked_for_user():
+            with patient_client([member.peer_url]) as client, suppress(UserEmpty):
+                client.cluster.member_list(linearizable=False)
+                return False
+            return True
+
+        wait_until(is_asked_for_user, "an answer at the peer port", ignoring=EtcdError)
+        member.kill()
+
+
 def test_a_member_takes_over_from_an_upstream_leader(tmp_path):
     with plan_cluster(tmp_path, (None, []), (None, []), (OURS, flags_for(tmp_path, "secret"))) as cluster:
         *upstream, ours = cluster.members
