@@ -14,6 +14,8 @@ from urllib.parse import urlsplit
 import pytest
 
 from etcdkit.base.errors import AuthFailed, EtcdError, NotCapable, UserEmpty
+from etcdkit.base.log import close_logger
+from etcdkit.cli.etcd.start import EarlyExit, prepare
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as pb
 from tests.ours import ours_binary
@@ -277,6 +279,23 @@ def test_a_bad_password_stops_a_new_member_before_it_writes(tmp_path, content, f
         assert member.running.process.wait(PATIENCE_SECONDS) == 1
         assert member.count(fault)
         assert not (member.data_dir / "member/wal").exists()
+
+
+@pytest.mark.parametrize(
+    ("flags", "variables"), [(["--initial-root-password-file=x"], {}), ([], {"ETCD_INITIAL_ROOT_PASSWORD_FILE": "x"})]
+)
+def test_a_configuration_file_does_not_hide_the_setting(tmp_path, capfd, flags, variables):
+    file = tmp_path / "etcd.yaml"
+    arguments = ["etcd", f"--config-file={file}", *flags]
+    file.write_text(f"data-dir: {tmp_path / 'data'}\n")
+    with pytest.raises(EarlyExit):
+        prepare(arguments, variables)
+    assert "add the key initial-root-password-file" in capfd.readouterr().err
+
+    file.write_text(f"{file.read_text()}initial-root-password-file: other\n")
+    prepared = prepare(arguments, variables)
+    close_logger(prepared.log)
+    assert prepared.config.initial_root_password_file == "other"
 
 
 def test_a_password_that_is_lost_before_it_was_set_stops_the_member(tmp_path):

@@ -27,6 +27,7 @@ from etcdkit.cli.etcd.usage import USAGE, flags_text, version_text
 from etcdkit.embed.log_setup import build_configured_logger
 from etcdkit.embed.settings.config import V2_NOT_YET, Config
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, NotSupportedYet, ShadowedVariable, StartError
+from etcdkit.embed.settings.flag_table import BY_NAME
 from etcdkit.embed.settings.flags import HelpWanted, ParsedServerFlags, UsageError, parse_arguments
 from etcdkit.embed.settings.initial_cluster import check_before_resolving
 from etcdkit.embed.settings.precedence import config_of_file, config_of_flags, with_default_cluster
@@ -147,12 +148,23 @@ def _gather(
     path = _file_name(parsed, environment)
     if path:
         of_file = _read_file(path, log)
+        _refuse_ignored_root_password(parsed, environment, of_file)
         parsed.warnings += of_file.warnings
         return config_of_file(of_file)
     add_variables(parsed, environment, log)
     for name in parsed.ignored:
         log_warn(log, "flag is no longer supported; ignoring it", flag=f"-{name}")
     return config_of_flags(parsed)
+
+
+def _refuse_ignored_root_password(
+    parsed: ParsedServerFlags, environment: Mapping[str, str], of_file: ParsedServerFlags
+) -> None:
+    """Other settings beside a file are ignored, as in etcd. Without this one, a new cluster would stay open."""
+    name = "initial-root-password-file"
+    is_given = parsed.values.get(name) or environment.get(BY_NAME[name].variable)
+    if is_given and not of_file.values.get(name):
+        raise ConfigError(f"--{name} and its variable have no effect beside a configuration file; add the key {name}")
 
 
 def _read_file(path: str, log: logging.Logger) -> ParsedServerFlags:
