@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from etcdkit.admin.access import ClientAccess, ClusterAccess
+from etcdkit.admin.access import ClientAccess
 from etcdkit.admin.errors import AdminError
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import explain
@@ -17,6 +17,7 @@ from etcdkit.client.usage.scan import UsageScan
 from etcdkit.client.usage.tally import UsageReport, UsageTally
 
 if TYPE_CHECKING:
+    from etcdkit.client.rpc.aio import AsyncRpcClient
     from etcdkit.client.sync.client import Client
 
 
@@ -25,12 +26,13 @@ def usage(client: Client, prefix: Text = "", *, depth: int = 1, delimiter: Text 
     if depth < 1 or limit < 1 or not delimiter:
         raise ValueError("depth and limit must be at least 1, and the delimiter must not be empty")
     tally = UsageTally(to_bytes(prefix), depth=depth, delimiter=to_bytes(delimiter), rows_max=limit)
-    return asyncio.run(measure(ClientAccess(client), tally, lambda _: None))
+    access = ClientAccess(client)
+    return asyncio.run(measure(access.make_async_client(access.endpoints, is_quiet=True), tally, lambda _: None))
 
 
-async def measure(access: ClusterAccess, tally: UsageTally, show: Callable[[str], None]) -> UsageReport:
-    """The time limit is for each read, not for all of them together. `show` gets the progress. Raise AdminError."""
-    async with access.make_async_client(access.endpoints, is_quiet=True) as client:
+async def measure(client: AsyncRpcClient, tally: UsageTally, show: Callable[[str], None]) -> UsageReport:
+    """Read, and close the client. Its time limit is for each read. `show` gets the progress. Raise AdminError."""
+    async with client:
         scan = UsageScan(partial(client.call, method.KV_RANGE), tally)
         try:
             async for _ in scan.run():

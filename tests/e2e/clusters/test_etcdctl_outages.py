@@ -83,7 +83,7 @@ def test_a_command_that_times_out_without_a_quorum_says_so(password):
             assert process.returncode and not output
             return errors.count(cause) == 1 and errors.splitlines()[-1].startswith(b"Error: ")
 
-        for words in ("get", "key"), ("put", "key", "value"), ("ls",):
+        for words in ("get", "key"), ("put", "key", "value"), ("ls",), ("usage",):
             wait_until(partial(names_cause, *words))
 
 

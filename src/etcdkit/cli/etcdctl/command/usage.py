@@ -21,8 +21,10 @@ def run(session: Session) -> None:
         raise Exit(BAD_ARGS, "usage command accepts at most one argument: a prefix")
     session.settle()
     tally = make_tally(session.flags, b"".join(session.arguments))
+    client = session.make_async_client(is_quiet=True)
+    session.report_outages(client, session.activity)
     with closing(ProgressLine()) as progress:
-        report = asyncio.run(measure(session, tally, progress.show))
+        report = asyncio.run(measure(client, tally, progress.show))
     print_report(report, session.format, has_history=False, is_hex=session.hex)
     if not tally.prefix:
         session.print_error(asyncio.run(_describe_history(session, report)))
