@@ -12,6 +12,7 @@ Rules
   * A member gets none of the variables ETCD_* of the tests, which could change its settings, and does not report to the
     service manager of the tests.
   * If the tests end in any way, the input ends: then all members are killed.
+  * It is started with all signals blocked: one that ended it before the tests would leave the members running.
   * One thread, and no event loop: only so a fork is safe.
 
 With `is_small` a member takes as much of the disk as its data: space for the log is not reserved (62 MB in production).
@@ -104,6 +105,7 @@ def _become(command: Sequence[str], log: str, folder: str, *, is_small: bool) ->
         os.dup2(output, 2)
         os.close(output)
         os.chdir(folder)
+        signal.pthread_sigmask(signal.SIG_SETMASK, ())
         for name in [name for name in os.environ if name.startswith("ETCD_") or name == "NOTIFY_SOCKET"]:
             del os.environ[name]
         if command[0] != OURS:

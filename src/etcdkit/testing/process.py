@@ -11,7 +11,8 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
@@ -57,12 +58,22 @@ class Process:
         self.send_signal(signal.SIGCONT)
 
 
+@contextmanager
+def _signals_blocked() -> Iterator[None]:
+    """A process that is started meanwhile has all signals blocked, from its first instant."""
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
 class _Launcher:
     """The connection to a launcher, which ends with it."""
 
     def __init__(self) -> None:
         self._socket, its = socket.socketpair()
-        with its:
+        with its, _signals_blocked():
             descriptor = its.fileno()
             # A session of its own: Ctrl-C ends the tests, and these end the members.
             self._process = subprocess.Popen(

@@ -71,3 +71,29 @@ def test_no_process_outlives_the_tests() -> None:
     while read_state(pid) and time.monotonic() < until:
         time.sleep(0.001)
     assert not read_state(pid)
+
+
+SIGNALED = """
+import os, signal, subprocess
+from pathlib import Path
+from etcdkit.testing.process import Process
+
+class Signaled(subprocess.Popen):
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            os.kill(self.pid, number)
+
+subprocess.Popen = Signaled
+process = Process(["/bin/sleep", "3600"], Path("/dev/null"))
+process.send_signal(signal.SIGTERM)
+while process.poll() is None:
+    pass
+print(process.poll())
+"""
+
+
+def test_signals_end_a_process_but_not_its_launcher() -> None:
+    """Ctrl-C reaches a launcher that is just starting, and a service manager signals all processes."""
+    printed = subprocess.check_output([sys.executable, "-c", SIGNALED], timeout=PATIENCE_SECONDS)
+    assert int(printed) == -signal.SIGTERM
