@@ -310,6 +310,17 @@ def list_linux_signals() -> list[int]:
     return [signal.SIGPWR, *range(signal.SIGRTMIN, signal.SIGRTMAX + 1)] if IS_LINUX else []
 
 
+def list_process_group(group: int) -> list[int]:
+    """Return the ids of the processes in a process group."""
+    names = os.listdir("/proc") if IS_LINUX else _read_output("ps", "-A", "-o", "pid=").split()
+    pids = []
+    for pid in map(int, filter(str.isdigit, names)):
+        with suppress(OSError):  # it has ended meanwhile
+            if os.getpgid(pid) == group:
+                pids.append(pid)
+    return pids
+
+
 def is_stopped(pid: int) -> bool:
     """Return whether SIGSTOP has stopped all threads of a process. The fallback sees only the process as a whole."""
     if not IS_LINUX:

@@ -42,6 +42,7 @@ class Launcher:
     def __init__(self, control: socket.socket) -> None:
         self._control = control
         self._codes: dict[int, int | None] = {}
+        self._groups: set[int] = set()
 
     def run(self) -> None:
         """Answer requests until the input ends, then kill what still runs."""
@@ -65,16 +66,29 @@ class Launcher:
             # If something is not installed, the member says so in its log.
             with contextlib.suppress(ImportError):
                 import_member()
+        is_group = request.get("is_group", False)
         pid = os.fork()
         if pid == 0:
+            if is_group:
+                os.setpgid(0, 0)
             os.close(self._control.fileno())
             _become(command, request["log"], request.get("folder", "."), is_small=request.get("is_small", True))
         self._codes[pid] = None
+        self._groups.discard(pid)  # ids are reused
+        if is_group:
+            self._groups.add(pid)
+            with contextlib.suppress(OSError):  # the process was faster
+                os.setpgid(pid, pid)
         return pid
 
     def _signal(self, pid: int, number: int) -> None:
         # Only a process that was not waited for has surely kept its id.
-        if self._poll(pid) is None:
+        if self._poll(pid) is not None:
+            return
+        if pid in self._groups:
+            with contextlib.suppress(PermissionError, ProcessLookupError):  # macOS, if all have just ended
+                os.killpg(pid, number)
+        else:
             os.kill(pid, number)
 
     def _poll(self, pid: int) -> int | None:

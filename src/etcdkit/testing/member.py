@@ -11,7 +11,7 @@ from typing import Final
 
 from etcdkit.base import reprs
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
-from etcdkit.base.system import find_port_owners
+from etcdkit.base.system import find_port_owners, list_process_group
 from etcdkit.testing.ports import HOST, free_port
 from etcdkit.testing.process import LOOK_SECONDS, Process
 from etcdkit.testing.program import Program
@@ -43,6 +43,7 @@ class EtcdMember:
         self._data_directory = folder / f"{name}.etcd"
         self._cluster_flags: Sequence[str] = ()
         self._process: Process | None = None
+        self._pid = 0
         self._is_paused = False
 
     def __repr__(self) -> str:
@@ -51,7 +52,7 @@ class EtcdMember:
     @property
     def pid(self) -> int:
         """The id of its process, or of its last one; 0 before the first start."""
-        return 0 if self._process is None else self._process.pid
+        return self._pid
 
     @property
     def log(self) -> str:
@@ -114,7 +115,9 @@ class EtcdMember:
             *self._cluster_flags,
         ]
         self._is_paused = False
-        self._process = Process(self._program.command(flags), self._log)
+        # Another executable may be a script, of which etcd is a child.
+        self._process = Process(self._program.command(flags), self._log, is_group=bool(self._program.executable))
+        self._pid = self._process.pid
 
     def wait_ready(self) -> None:
         """Wait until it serves linearizable requests, for which it needs a leader. Raise NotStarted.
@@ -123,6 +126,8 @@ class EtcdMember:
         """
         until = time.monotonic() + START_SECONDS_MAX
         while not (self._is_listening() and self._owns_port() and (not self.can_get_ready or self._answers())):
+            if self._program.executable and self._is_listening():
+                self._follow_script()
             if not self.is_running:
                 raise NotStarted(f"the member has ended with exit code {self.exit_code}{self._end_of_log()}")
             if time.monotonic() > until:
@@ -141,8 +146,10 @@ class EtcdMember:
 
     def kill(self) -> None:
         """End it as a crash would. Its data stay."""
-        if self._process is not None:
-            self._process.kill()
+        if self.is_running:
+            self._running.kill()
+            while self.pid != self._running.pid and self._owns_port():  # a script may end before its child
+                time.sleep(LOOK_SECONDS)
 
     def pause(self) -> None:
         """Stop it as a machine that hangs: its connections stay open, and nothing answers."""
@@ -174,8 +181,17 @@ class EtcdMember:
 
     def _owns_port(self) -> bool:
         """Whether it is this member that listens. Another program may have taken the port in the last moment."""
+        return bool(self._find_port_owner([self.pid]))
+
+    def _follow_script(self) -> None:
+        """If the executable has started etcd as its child, that is the member's process from now on."""
+        if not self._owns_port():
+            self._pid = self._find_port_owner(list_process_group(self._running.pid)) or self._pid
+
+    def _find_port_owner(self, pids: Sequence[int]) -> int:
+        """Return which of the processes has the member's port; 0 if none has."""
         port = int(self.endpoint.partition(":")[2])
-        return port in find_port_owners({port}, {self.name: self.pid})
+        return int(find_port_owners({port}, {str(pid): pid for pid in pids}).get(port, 0))
 
     def _end_of_log(self) -> str:
         lines = self.log.splitlines()[-LOG_LINES_SHOWN:]

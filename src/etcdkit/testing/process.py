@@ -25,13 +25,22 @@ LOOK_SECONDS: Final = 0.005
 class Process:
     """One started process."""
 
-    def __init__(self, command: Sequence[str], log: Path, *, is_small: bool = True, folder: Path | None = None) -> None:
+    def __init__(
+        self,
+        command: Sequence[str],
+        log: Path,
+        *,
+        is_small: bool = True,
+        folder: Path | None = None,
+        is_group: bool = False,
+    ) -> None:
         """Start `command`: `etcd` for ours, or the path of a program. Its output is added to `log`.
 
         `is_small`: a member of ours reserves no space for its log. `folder` is its working directory.
+        `is_group`: it leads a process group, and signals also reach the processes that it starts.
         """
         request = {"start": list(command), "log": str(log), "is_small": is_small, "folder": str(folder or ".")}
-        self.pid: int = _ask(request)["pid"]
+        self.pid: int = _ask({**request, "is_group": is_group})["pid"]
 
     def poll(self) -> int | None:
         """Return the exit code (-9 for a process that signal 9 has ended), or None while it runs."""

@@ -6,6 +6,7 @@ import mmap
 import os
 import resource
 import socket
+import subprocess
 import time
 
 import pytest
@@ -36,6 +37,13 @@ def test_ports_belong_to_the_process_that_has_the_socket(each_system):
         owners = system.find_port_owners({listened, connected}, {"me": os.getpid(), "gone": 2**22})
 
     assert owners == {listened: "me", connected: "me"}
+
+
+@pytest.mark.needs("ps")
+def test_a_process_group_is_listed(each_system):
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, process_group=0) as first:
+        with subprocess.Popen(["cat"], stdin=subprocess.PIPE, process_group=first.pid) as second:
+            assert set(system.list_process_group(first.pid)) == {first.pid, second.pid}
 
 
 def test_allocate_extends_a_file_and_never_shortens_it(each_system, file):

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 
 import pytest
 
+from etcdkit import EtcdError
 from etcdkit.testing import EtcdServer
 from etcdkit.testing.member import PORT_TAKEN, EtcdMember, NotStarted, describe
 from etcdkit.testing.program import Program
+from tests.patience import PATIENCE_SECONDS
+from tests.reference import reference_binary
 
 
 def test_a_member_that_ends_shows_its_log(tmp_path: Path) -> None:
@@ -28,3 +32,19 @@ def test_an_answer_of_another_member_does_not_count(tmp_path: Path, etcd_server:
     member.launch(describe([member]))
     with pytest.raises(NotStarted, match=PORT_TAKEN):
         member.wait_ready()
+
+
+def test_a_script_may_run_etcd_as_its_child(tmp_path):
+    etcd, script = reference_binary("etcd"), tmp_path / "etcd"
+    script.write_text(f'#!/bin/sh\n{shlex.quote(str(etcd))} "$@"\necho ended\n')
+    script.chmod(0o755)
+
+    with EtcdServer(executable=str(script)) as server:
+        with server.client(timeout=PATIENCE_SECONDS) as client:
+            client.put("a", "1")
+        server.kill()
+        with server.client(timeout=0.2) as client, pytest.raises(EtcdError):
+            client.get("a")
+        server.start()
+        with server.client(timeout=PATIENCE_SECONDS) as client:
+            assert client.get("a").text == "1"
