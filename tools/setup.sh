@@ -108,7 +108,10 @@ discard_build_with_other_settings() {
     rm -rf $folder
     mark_done compilers "$settings"
   fi
-  # setup.py compares only the times of files. It would keep what it has built with other flags.
+}
+
+# setup.py compares only the times of files. It would keep what it has built with other flags.
+discard_build_with_other_flags() {
   flags=${CPPFLAGS:-}${LDFLAGS:-}
   if ! is_done flags "$flags"; then
     rm -rf $folder/temp $folder/out .venv/.etcdkit-extensions
@@ -192,6 +195,8 @@ if [ -n "$apt_job" ]; then
   wait $apt_job || true
   missing=$(list_missing_for_build)
 fi
+# A shell that lacks the flags of the last build may be unable to make another one.
+[ -n "$missing" ] || discard_build_with_other_flags
 if ! is_built; then
   remove_extensions
   [ -n "$missing" ] || build_extensions

@@ -207,6 +207,15 @@ def test_other_flags_build_again(set_up):
     assert set_up("run", LDFLAGS="-L/a", CPPFLAGS="-I/a") == ["binding", "uncompiled"]
 
 
+def test_a_shell_without_the_flags_that_find_libnghttp2_keeps_the_build(set_up, tmp_path):
+    assert set_up("dev", CPPFLAGS="-I/a") == ["libraries", "mypyc"]
+    (tmp_path / "no-header").touch()
+    assert set_up("run") == []
+
+    (tmp_path / "no-header").unlink()
+    assert set_up("run", CPPFLAGS="-I/a") == []
+
+
 @pytest.mark.needs("binding")
 def test_only_the_c_files_that_have_changed_are_compiled(tmp_path: Path) -> None:
     pytest.importorskip("setuptools")
