@@ -9,12 +9,15 @@ from etcdkit.sim.agreement import SharedHistory
 from etcdkit.sim.auto_join import AutoJoinCluster
 from etcdkit.sim.cluster import SimulatedCluster
 from etcdkit.sim.requests import Compact, Delete
+from etcdkit.sim.rules.durability import DurabilityRules
 from etcdkit.sim.run import Run
 from etcdkit.state.members.change import remove_change
 from etcdkit.state.mvcc.hash_kv import KvHash
+from etcdkit.storage.wal.segment import SECTOR_BYTES
 from tests.sim import auto_join_scripts
 from tests.sim.planting import Bug, Patch
 from tests.sim.scripted import ScriptedRun, script
+from tests.sim.test_torn_changes import add_voter, catch_up_and_tear
 
 
 @script()
@@ -85,11 +88,32 @@ def test_a_removed_leader_need_not_answer_a_probe():
     assert ScriptedRun(leader_is_removed_during_the_probes, seed=0).find_fault() == ""
 
 
+@script(value_bytes=3 * SECTOR_BYTES)
+def only_a_later_change_proves_a_removal(run):
+    leader, torn, other = run.wait_idle()
+    add_voter(run, leader)
+    run.wait_idle()
+    run.cluster.crash(torn.member_id, power=False)
+    change = remove_change(other.member_id).SerializeToString()
+    leader.server.raft_loop.propose(Entry(0, 0, ENTRY_CONF_CHANGE, change))
+    run.sleep(0.5)
+    count = len(run.cluster.processes)
+    run.cluster.add_member(leader, is_learner=True)
+    run.wait(lambda: len(run.cluster.processes) > count)
+    put = run.ask(leader, run.new_put())
+    run.isolate(catch_up_and_tear(run, leader, torn.member_id, put.request.value))
+    run.sleep(0.5)
+
+
 # For each script: its rule removed, and the false alarm.
 CASES = {
     slow_leader_does_not_know_a_new_member_yet: (
         Patch(Run, "_is_led_by_newest", Run._is_led),
         "did not apply everything",
+    ),
+    only_a_later_change_proves_a_removal: (
+        Patch(DurabilityRules, "_find_provable_commit", lambda self: self._durable.commit),
+        "a restart knows only",
     ),
     follower_has_not_compacted_an_empty_store_yet: (
         Patch(KvHash, "agrees_with", lambda self, value: value == self.hash),

@@ -80,8 +80,15 @@ class DurabilityRules:
 
     def _check_removals(self) -> None:
         server = self._member.server
-        known = max(self._durable.commit, server.backend.committed_index)
+        known = max(self._find_provable_commit(), server.backend.committed_index)
         self._removals = {removed: index for removed, index in self._removals.items() if index > known}
         for removed, index in self._removals.items():
             if server.peers.is_removed(removed):
                 self._member.fail(f"would tell {removed} of its removal at {index}, but a restart knows only {known}")
+
+    def _find_provable_commit(self) -> int:
+        """Return the commit index that a restart would derive: all changes on disk but the last are committed."""
+        durable, log = self._durable, self._member.raft.log
+        changes = self._member.list_changes(durable.commit)
+        on_disk = [index for index in changes if durable.terms.get(index) == log.term(index)]
+        return on_disk[-2] if len(on_disk) >= 2 else durable.commit
