@@ -4,12 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from etcdkit.pb.raft_values import Entry, Message
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Message
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.raft.constants import MSG_PROP, MSG_TIMEOUT_NOW
 from etcdkit.sim import process
 from etcdkit.sim.requests import OK, LeaseGrant, Range, Renew, V2Call
 from etcdkit.state.alarm import NOSPACE
+from etcdkit.state.members.change import remove_change
 from etcdkit.state.request.proposal import PUT
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
 
@@ -284,6 +285,26 @@ def test_a_leader_hands_over_before_its_removal(asked):
         assert not leader.server.membership.is_removed(leader.member_id)
         assert seconds_until_ok(run, run.send(follower, run.new_put())) < AT_ONCE_SECONDS
         run.wait(lambda: leader.is_removed and run.trace.counts["done"])
+
+    play(scenario)
+
+
+def test_removals_of_several_members_do_not_pass_the_leadership_around_for_ever():
+    def scenario(run):
+        members = leader, follower, _ = run.wait_idle()
+        term = leader.server.raft.term
+        entries = []
+        for member in members:
+            change = remove_change(member.member_id)
+            change.id = member.member_id
+            entries.append(Entry(0, 0, ENTRY_CONF_CHANGE, change.SerializeToString()))
+
+        run.deliver(Message(type=MSG_PROP, from_=follower.member_id, to=leader.member_id, entries=entries))
+        run.sleep(10.0)
+
+        # One transfer for each removal, and an election if the last one leads to the removed member.
+        assert follower.server.raft.term <= term + len(members) + 1
+        assert follower.server.membership.get_removed_ids() == [leader.member_id]
 
     play(scenario)
 

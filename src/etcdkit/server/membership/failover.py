@@ -24,7 +24,7 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb import raft_pb2
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Message
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Message
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.leader_transfer import LeaderTransfer
@@ -60,6 +60,7 @@ class Failover:
         self._transfer = transfer
         self._tasks = tasks
         self._log = log
+        self._own_removals: set[int] = set()  # the ids of the requests for which it has handed over
 
     def on_member_gone(self, member_id: int) -> None:
         """A member has exited, or was removed."""
@@ -92,12 +93,21 @@ class Failover:
             await self._transfer.hand_over()
 
     def receive_proposal(self, message: Message) -> None:
-        """Give another member's MsgProp to raft; after a leader transfer, if it removes this leader."""
-        for entry in message.entries:
-            if entry.type == ENTRY_CONF_CHANGE and self._must_hand_over(_removed_id(entry)):
-                self._tasks.start(self._receive_after_transfer(message))
-                return
-        self._raft_loop.receive(message)
+        """Give another member's MsgProp to raft; after a leader transfer, if it removes this leader.
+
+        Each removal causes at most one transfer. Otherwise two members that are both to be removed could pass the
+        leadership, and the proposals, to each other for ever.
+        """
+        removals = {
+            change.id
+            for change in _read_changes(message)
+            if change.type == raft_pb2.ConfChangeRemoveNode and self._must_hand_over(change.node_id)
+        }
+        if removals <= self._own_removals:
+            self._raft_loop.receive(message)
+        else:
+            self._own_removals |= removals
+            self._tasks.start(self._receive_after_transfer(message))
 
     async def _receive_after_transfer(self, message: Message) -> None:
         await self._transfer.hand_over()
@@ -107,7 +117,5 @@ class Failover:
         return self._settings.fast_failover and self._raft.is_leader and removed_id == self._raft.id
 
 
-def _removed_id(entry: Entry) -> int:
-    """Return the member that a membership change removes; 0 if it does something else."""
-    change = raft_pb2.ConfChange.FromString(entry.data)
-    return change.node_id if change.type == raft_pb2.ConfChangeRemoveNode else 0
+def _read_changes(message: Message) -> list[raft_pb2.ConfChange]:
+    return [raft_pb2.ConfChange.FromString(entry.data) for entry in message.entries if entry.type == ENTRY_CONF_CHANGE]
