@@ -375,7 +375,7 @@ class SimulatedCluster:
         if process is None:
             return False
         if process.server.raft.is_removed_leader and not self._context.is_chaos:
-            self.removed.add(member)  # it refuses writes until it is told, and healing must not expect more of it
+            self.removed.add(member)  # It refuses writes from now on, so healing must not wait for it.
         process.submit(operation)
         return True
 

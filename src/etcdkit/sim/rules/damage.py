@@ -1,7 +1,7 @@
 """What a restart would make of a damaged WAL. Few crashes tear a record, so this damages copies, just before a sync.
 
 Rules
-  * Whatever a power cut takes of the unsynced sectors, the log can be read, and has all synced records.
+  * A power cut may lose any unsynced sectors. The log must then be readable, and have all synced records.
   * A flipped bit in the synced part is refused, or changes no record. It never makes the log shorter.
   * So does a lost sector, if two later writes follow it.
 """

@@ -26,7 +26,7 @@ from etcdkit.transport.tls.lenient import LenientContext
 
 @functools.cache
 def check_library() -> None:
-    """Raise the library's error, of whatever kind, if it cannot serve a client with a trusted certificate."""
+    """Serve one client with a trusted certificate. An incompatible pyOpenSSL may raise any exception."""
     pair = _make_pair()
     model = StandardContext(ssl.PROTOCOL_TLS_SERVER)
     model.minimum_version = ssl.TLSVersion.TLSv1_2
