@@ -101,8 +101,10 @@ def test_the_same_transactions_arrive_in_the_same_order(tmp_path: Path) -> None:
             near.kv.put(b"a/2", b"after a restart of the source")
             near.kv.put(b"a/2", b"and again")
             near.kv.put(b"a/4")
-            # A write that is lost with the destination would end a mirror.
+            # A write whose response is lost with the destination would end a mirror. A watch can see a write before
+            # that response is sent, so wait for a later write, too.
             wait_copied(far, b"4")
+            far.kv.put(b"later")
             destination.restart()
             near.kv.delete(b"a/", prefix=True)
             near.kv.put(b"a/end")
