@@ -5,6 +5,7 @@ A name with `held` is asked while the cluster is still healthy. A name that ends
 
 import subprocess
 
+from etcdkit.base.errors import TimeoutWaitAppliedIndex
 from etcdkit.pb.rpc_table import RPC_BY_NAME, UNARY
 from tests.compat.unhealthy.answers import over_grpc, over_http, with_etcdctl
 from tests.compat.unhealthy.side import poll
@@ -155,17 +156,28 @@ async def check_proxy(side):
         yield line
 
 
+async def call_when_applied(*arguments):
+    """Some calls give a member one second to apply its log. As above, a sound one can miss that, so ask again."""
+    for attempts_left in reversed(range(10)):
+        async for line in over_grpc(*arguments):
+            if attempts_left and line.endswith(TimeoutWaitAppliedIndex.text):
+                break
+            yield line
+        else:
+            return
+
+
 def ask(side):
     endpoint = side.member.endpoint
     for mark, needs_leader in FORMS.items():
         for name, fields in CALLS.items():
-            side.ask(name + mark, over_grpc(side, endpoint, name.split()[0], fields, needs_leader))
+            side.ask(name + mark, call_when_applied(side, endpoint, name.split()[0], fields, needs_leader))
         for request, body in GATEWAY.items():
             side.ask(request + mark, over_http(side, endpoint, request, body, needs_leader))
     update = {"ID": 9, "peerURLs": ["http://127.0.0.1:9"]}
     side.ask("Cluster/MemberUpdate", over_grpc(side, endpoint, "Cluster/MemberUpdate", update))
     for name in THROUGH_PROXY:
-        side.ask(f"proxy {name}", over_grpc(side, side.proxy, name.split()[0], CALLS[name]))
+        side.ask(f"proxy {name}", call_when_applied(side, side.proxy, name.split()[0], CALLS[name]))
     side.ask("proxy GET /health", check_proxy(side))
     for path in PROBES:
         side.ask(f"metrics port {path}", over_http(side, side.metrics[side.member], f"GET {path}"))
