@@ -85,6 +85,8 @@ unpack() {
   for package in "$@"; do
     (cd $folder && apt-get download -qq "$package" && dpkg-deb -x "$package"_*.deb . && rm "$package"_*.deb) || return
   done
+  # Some libraries come in lib, which on Debian itself is a link to usr/lib.
+  [ ! -d $folder/lib ] || { cp -a $folder/lib $folder/usr/ && rm -r $folder/lib; }
 }
 
 provide() {
