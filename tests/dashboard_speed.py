@@ -20,8 +20,8 @@ from typing import Any, Final
 
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import put_request
+from tests.harness import start_etcd
 from tests.ours import ours_binary
-from tests.reference import start_reference_etcd
 
 FOLDERS: Final = 200
 KEYS_PER_WRITE: Final = 100
@@ -83,9 +83,7 @@ def browse(endpoint: str, stop: threading.Event) -> None:
 def main(count: int) -> None:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        with start_reference_etcd(
-            folder, binary=ours_binary("etcd"), flags=["--quota-backend-bytes=8000000000"]
-        ) as etcd:
+        with start_etcd(folder, binary=ours_binary("etcd"), flags=["--quota-backend-bytes=8000000000"]) as etcd:
             fill(etcd.endpoint, count)
             asker = Asker(etcd.endpoint)
             for title, request, fields in (

@@ -21,9 +21,9 @@ from tests.browser import Browser
 from tests.clients.machine import find_program, need
 from tests.dashboard_data import fill
 from tests.e2e import dashboard_walk as walk
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY
-from tests.reference_cluster import start_reference_cluster
 
 FOLDER: Final = REPOSITORY / "docs" / "dashboard"
 LINES_SECONDS: Final = 100.0
@@ -108,7 +108,7 @@ def main() -> None:
     stop = threading.Event()
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        with start_reference_cluster(folder, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
+        with start_etcd_cluster(folder, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
             endpoints = [member.endpoint for member in cluster.members]
             with RpcClient([endpoints[0]]) as client:
                 fill(client)

@@ -15,8 +15,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY, free_port
+from tests.reference import REPOSITORY
 
 UNIT: Final = REPOSITORY / "contrib/systemd/etcd.service"
 _CREDENTIALS: Final = struct.Struct("3i")  # pid, user, group: struct ucred

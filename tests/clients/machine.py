@@ -75,7 +75,7 @@ def lack(what: str, reason: str) -> NoReturn:
 def go_etcd(version: str) -> Path:
     """Return the folder with Go's `etcd`, `etcdctl` and `etcdutl` of that version; skip the test without it.
 
-    Call it in a test or a fixture: `start_reference_etcd(tmp_path, binary=go_etcd("3.6.17") / "etcd")`.
+    Call it in a test or a fixture: `start_etcd(tmp_path, binary=go_etcd("3.6.17") / "etcd")`.
     """
     assert version in GO_VERSIONS, f"`make test-all` does not build etcd {version}"
     folder = REPOSITORY / ".reference" / version

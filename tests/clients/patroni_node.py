@@ -26,8 +26,8 @@ import yaml
 
 from tests.clients.environments import python_environment
 from tests.clients.machine import DATABASE_USER, as_a_user, find_postgresql, need
+from tests.harness import clean_environment, free_port
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, free_port
 
 SCOPE: Final = "demo"
 TTL_SECONDS: Final = 20

@@ -12,8 +12,9 @@ from tests.clients.environments import node_environment
 from tests.clients.machine import find_program, lack, need
 from tests.clients.programs import telling
 from tests.compat.both import Both, run_on_both
+from tests.harness import EtcdProcess, clean_environment
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY, RunningEtcd, clean_environment
+from tests.reference import REPOSITORY
 
 PROGRAMS: Final = Path(telling.__file__).parent
 
@@ -29,7 +30,7 @@ def run_program_on_both(
 ) -> Both[list[str]]:
     """Return the lines that the program prints for each. A program that fails raises, with its error."""
 
-    def script(server: RunningEtcd) -> list[str]:
+    def script(server: EtcdProcess) -> list[str]:
         return run_program([*interpreter, str(PROGRAMS / name), *server.endpoint.split(":")], **environment)
 
     return run_on_both(tmp_path, script, flags=flags, real=real)

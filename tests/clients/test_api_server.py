@@ -11,8 +11,8 @@ from etcdkit.client.rpc.watch import Watcher
 from etcdkit.pb.kv_pb2 import KeyValue
 from tests.clients.api_server import COMPACT_KEY, Compactor, Conflict, Page, Storage
 from tests.compat.both import run_on_both
+from tests.harness import EtcdProcess
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd
 
 
 def told(pair: KeyValue | None) -> str:
@@ -133,7 +133,7 @@ PARTS = guarded_changes, paged_lists, watches, vanishing_events, compactions
 
 
 def test_the_api_servers_calls(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[tuple[str, list[str]]]:
+    def script(server: EtcdProcess) -> list[tuple[str, list[str]]]:
         with RpcClient([server.endpoint], command_timeout=PATIENCE_SECONDS) as client:
             storage = Storage(client)
             return [(part.__name__, part(storage, client)) for part in PARTS]

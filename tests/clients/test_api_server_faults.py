@@ -8,9 +8,9 @@ from pathlib import Path
 from etcdkit.client.rpc.client import RpcClient
 from tests.clients.api_server import Storage
 from tests.clients.controllers import LAST, OBJECTS, Controller, Lister, Reflector, Rival, Worker, wait_steps
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 MEMBERS = 3
 STEPS_BETWEEN_FAULTS = 25
@@ -44,7 +44,7 @@ def check_objects(reflector: Reflector, controllers: list[Controller]) -> None:
 
 def test_controllers_while_members_die(tmp_path: Path) -> None:
     stop = threading.Event()
-    with start_reference_cluster(tmp_path, MEMBERS, binaries=[ours_binary("etcd")] * MEMBERS) as cluster:
+    with start_etcd_cluster(tmp_path, MEMBERS, binaries=[ours_binary("etcd")] * MEMBERS) as cluster:
         endpoints = [member.endpoint for member in cluster.members]
         controllers = [Controller(endpoints, stop, number) for number in range(4)]
         for name in OBJECTS:

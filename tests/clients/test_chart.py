@@ -21,9 +21,10 @@ from etcdkit.base.password_file import read_password
 from etcdkit.embed.settings.flags import parse_arguments
 from tests.certificates import Authority
 from tests.clients.helm import CHART, Refused, read_objects, render, run_helm
+from tests.harness import clean_environment, start_etcd
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
-from tests.reference import REPOSITORY, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import REPOSITORY, reference_binary
 
 MANIFESTS = REPOSITORY / "contrib/kubernetes"
 PROGRAMS = Path(sys.executable).parent
@@ -282,7 +283,7 @@ def test_the_startup_probe_succeeds_only_with_authentication_on(tmp_path, flags)
         return succeeds("sh", CHART / "files/enable-auth.sh", member.client_url, tmp_path / "password")
 
     options = {"binary": PROGRAMS / "etcd", "client_scheme": "https", "wait": False}
-    with start_reference_etcd(tmp_path, flags=flags, **options) as member:
+    with start_etcd(tmp_path, flags=flags, **options) as member:
         wait_until(lambda: ctl("get", "key"))
         assert ctl("user", "add", "root:earlier")
 
@@ -307,7 +308,7 @@ def test_a_new_release_has_authentication_on_before_the_probe_runs(tmp_path):
     variables = find_etcd_variables({"passwordSecret": "root"})
     environment = {name: value.replace("/secrets/root", str(tmp_path)) for name, value in variables.items()}
 
-    with start_reference_etcd(tmp_path, binary=PROGRAMS / "etcd", environment=environment) as member:
+    with start_etcd(tmp_path, binary=PROGRAMS / "etcd", environment=environment) as member:
         with patient_client([member.client_url]) as client, pytest.raises(UserEmpty):
             client.kv.put(b"key", b"")
         with patient_client([member.client_url], user=b"root", password=b"secret") as client:

@@ -6,9 +6,9 @@ from pathlib import Path
 
 from tests.clients.machine import UNPACKED, need
 from tests.clients.running import run_program
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 
 def find_etcdctl() -> Path | None:
@@ -19,7 +19,7 @@ def find_etcdctl() -> Path | None:
 
 def test_commands_for_the_whole_cluster(tmp_path: Path) -> None:
     program = need("etcd34", find_etcdctl)
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, steady=True) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, steady=True) as cluster:
         urls = [member.client_url for member in cluster.members]
 
         def rows(*arguments: str) -> list[list[str]]:

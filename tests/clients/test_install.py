@@ -14,7 +14,8 @@ from tests.clients.test_wheels import run
 from tests.e2e.console import type_commands
 from tests.e2e.manual.test_other_pages import is_like, read_commands
 from tests.e2e.page_blocks import read_blocks
-from tests.reference import REPOSITORY, clean_environment, start_reference_etcd
+from tests.harness import clean_environment, start_etcd
+from tests.reference import REPOSITORY
 
 pytestmark = pytest.mark.needs("git")
 
@@ -61,7 +62,7 @@ def test_a_member_serves_the_readme_and_the_sample_project(installer, source, tm
     blocks = [block for block in read_blocks() if block.place.endswith(" README.md: First requests")]
     turns = [turn for block in blocks for turn in read_commands(block)]
     assert {block.language for block in blocks} == {"console", "python"}
-    with start_reference_etcd(tmp_path, binary=programs / "etcd") as member:
+    with start_etcd(tmp_path, binary=programs / "etcd") as member:
         commands = [command.replace("127.0.0.1:2379", member.endpoint) for command, _ in turns]
         environment = clean_environment({"ETCDCTL_ENDPOINTS": member.endpoint})
         answers, errors = type_commands(commands, ["bash", "-ec"], tmp_path, environment)

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from tests.clients.patroni_node import SCOPE, PatroniNode, Programs, database_folder, install_patroni
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 LEADS, FOLLOWS = ("leader", "running"), ("replica", "streaming")
 
@@ -39,7 +39,7 @@ def nodes() -> Iterator[list[PatroniNode]]:
 
 
 def start_members(tmp_path: Path, size: int, *flags: str) -> RunningCluster:
-    return start_reference_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=flags)
+    return start_etcd_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=flags)
 
 
 def wait_for_roles(seen_by: PatroniNode, leader: PatroniNode, replica: PatroniNode) -> None:

@@ -13,10 +13,10 @@ from etcdkit.client.rpc.request import watch_request
 from tests.clients.machine import find_program, need
 from tests.clients.prometheus import Prometheus, hasten
 from tests.compat.monitoring.test_contrib import RULES, panel_expressions
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
 from tests.patient_client import patient_client
-from tests.reference_cluster import start_reference_cluster
 
 # They say that the machine is slow, which one full of tests may be.
 OF_SPEED = {f"Etcdkit{name}" for name in ("CallsSlow", "PeersSlow", "HeartbeatsLate", "DiskSyncSlow", "DiskCommitSlow")}
@@ -54,7 +54,7 @@ def wait_alerts(prometheus: Prometheus, expected: set[tuple[str, str]]) -> None:
 def test_alerts_and_panels(tmp_path: Path) -> None:
     program = need("prometheus", partial(find_program, "prometheus"))
     stop = threading.Event()
-    with start_reference_cluster(
+    with start_etcd_cluster(
         tmp_path, 3, binaries=[ours_binary("etcd")] * 3, flags=["--metrics=extensive"], steady=True
     ) as cluster:
         targets = [member.endpoint for member in cluster.members]

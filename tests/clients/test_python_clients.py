@@ -8,7 +8,8 @@ from pathlib import Path
 from tests.clients.environments import python_with_client
 from tests.clients.running import PROGRAMS, run_program, run_program_on_both
 from tests.compat.both import run_on_both
-from tests.reference import RunningEtcd, clean_environment, reference_binary
+from tests.harness import EtcdProcess, clean_environment
+from tests.reference import reference_binary
 
 
 def test_etcd3(tmp_path: Path) -> None:
@@ -32,7 +33,7 @@ def test_etcd3gw(tmp_path: Path) -> None:
 def test_aetcd_as_a_user(tmp_path: Path) -> None:
     python = python_with_client("aetcd")
 
-    def script(server: RunningEtcd) -> list[str]:
+    def script(server: EtcdProcess) -> list[str]:
         for command in (
             "role add root",
             "user add root:rootpw",

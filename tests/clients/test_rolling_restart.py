@@ -15,9 +15,9 @@ import pytest
 
 from etcdkit import AsyncClient, Client
 from tests.clients.machine import build_go_program
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 ROUNDS = int(os.environ.get("ETCDKIT_RESTART_ROUNDS", "1"))
 PASSWORD = "secret"
@@ -62,7 +62,7 @@ def follow(client, seen):
 def test_clients_do_not_notice_a_rolling_restart(tmp_path, go_load):
     with ExitStack() as stack:
         ours = [ours_binary("etcd")] * 3
-        cluster = stack.enter_context(start_reference_cluster(tmp_path, 3, binaries=ours, tls=True, password=PASSWORD))
+        cluster = stack.enter_context(start_etcd_cluster(tmp_path, 3, binaries=ours, tls=True, password=PASSWORD))
         ca = str(cluster.tls.authority.cert)
         access = {"user": "root", "password": PASSWORD, "ca": ca, "timeout": PATIENCE_SECONDS}
         pool = stack.enter_context(ThreadPoolExecutor(3))

@@ -11,8 +11,9 @@ import pytest
 
 from tests.clients.installed import UNIT, loopback, read_unit, read_variables, started
 from tests.clients.machine import NAMESPACE, as_a_user
+from tests.harness import clean_environment
 from tests.ours import ours_binary
-from tests.reference import REPOSITORY, clean_environment, reference_binary
+from tests.reference import REPOSITORY, reference_binary
 
 # Where the unit expects the program, and its state: here they are elsewhere.
 PROGRAM, STATE = "/opt/etcdkit/bin/etcd", "/var/lib/etcd"

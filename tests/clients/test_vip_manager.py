@@ -15,9 +15,9 @@ import pytest
 from tests.clients.installed import started
 from tests.clients.machine import find_program, need
 from tests.e2e.hosts import Hosts
+from tests.harness import clean_environment
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment
 
 ADDRESS = "192.168.10.50"
 LEADER_KEY = "/service/demo/leader"

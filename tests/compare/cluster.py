@@ -13,10 +13,10 @@ from etcdkit.base.ids import compute_member_id
 from tests.compare.forks import ReleaseLauncher
 from tests.compare.verdict import Outcome
 from tests.e2e.clusters.board import TOKEN, Board
-from tests.e2e.clusters.links import PIECE_BYTES, Links
+from tests.e2e.clusters.links import PIECE_BYTES, ProxiedLinks
 from tests.e2e.slow_disk import changing_disk, hanging_disk, set_sync_ms
-from tests.reference import free_port
-from tests.reference_cluster import start_reference_cluster
+from tests.harness import free_port
+from tests.harness_cluster import start_etcd_cluster
 
 # Scenarios begin with this leader, so that a member's name means the same for both releases.
 LEADER = 0
@@ -33,7 +33,7 @@ class Trial:
     outcome: Outcome = field(default_factory=Outcome)
 
 
-class LateLinks(Links):
+class LateLinks(ProxiedLinks):
     """Bytes arrive late, but at the full rate."""
 
     round_trip_ms = 0
@@ -138,14 +138,14 @@ def prepare(programs, run_folder):
 
 @asynccontextmanager
 async def running_board(trial, size, links=None, environment=None, **options):
-    """`options` are those of `start_reference_cluster`. Members with an `environment` of their own are not forked."""
+    """`options` are those of `start_etcd_cluster`. Members with an `environment` of their own are not forked."""
     marks, disk_environment, launcher = prepare(trial.programs, trial.run_folder)
     if launcher and not environment:
         options["fork"] = launcher.fork
     else:
         options["environment"] = disk_environment | (environment or {})
     binaries = [trial.programs / "etcd"] * size
-    with await asyncio.to_thread(start_reference_cluster, trial.folder, size, binaries=binaries, **options) as cluster:
+    with await asyncio.to_thread(start_etcd_cluster, trial.folder, size, binaries=binaries, **options) as cluster:
         ids = [compute_member_id((member.peer_url,), TOKEN) for member in cluster.members]
         board = CompareBoard(cluster, links, ids, marks)
         try:

@@ -7,7 +7,7 @@ import threading
 from pathlib import Path
 
 from etcdkit.testing.launcher import OURS
-from tests.reference import ForkedEtcd, clean_environment
+from tests.harness import ForkedEtcd, clean_environment
 
 
 class ReleaseLauncher:

@@ -11,7 +11,8 @@ from pathlib import Path
 from random import Random
 
 from tests.compare.rounds import Release, compare
-from tests.reference import REPOSITORY, clean_environment
+from tests.harness import clean_environment
+from tests.reference import REPOSITORY
 
 # A scenario mostly waits.
 JOBS_PER_CORE = 2

@@ -16,9 +16,10 @@ from typing import Any, Generic, Protocol, TypeVar
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.clients.machine import go_etcd
+from tests.harness import EtcdProcess, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
+from tests.reference import reference_binary
 
 Seen = TypeVar("Seen")
 
@@ -37,7 +38,7 @@ class Both(Generic[Seen]):
 class Starter(Protocol):
     """Starts the member of a script; the same data directory each time."""
 
-    def __call__(self, *flags: str, wait: bool = True) -> RunningEtcd: ...
+    def __call__(self, *flags: str, wait: bool = True) -> EtcdProcess: ...
 
 
 def run_restarting(
@@ -46,7 +47,10 @@ def run_restarting(
     """Run `script`, which starts and stops a member as it likes, with each kind. Only ours gets `own_flags`."""
     ports = free_port(), free_port()
     seen: list[Seen] = []
-    for name, binary, more in (("real", real, ()), ("ours", ours_binary("etcd"), own_flags)):
+    for name, binary, more in (
+        ("real", real or reference_binary("etcd"), ()),
+        ("ours", ours_binary("etcd"), own_flags),
+    ):
         folder = tmp_path / name
         folder.mkdir()
 
@@ -54,10 +58,10 @@ def run_restarting(
             *flags: str,
             wait: bool = True,
             folder: Path = folder,
-            binary: Path | None = binary,
+            binary: Path = binary,
             more: Sequence[str] = more,
-        ) -> RunningEtcd:
-            return start_reference_etcd(
+        ) -> EtcdProcess:
+            return start_etcd(
                 folder, client_port=ports[0], peer_port=ports[1], binary=binary, flags=(*flags, *more), wait=wait
             )
 
@@ -66,7 +70,7 @@ def run_restarting(
 
 
 def run_on_both(
-    tmp_path: Path, script: Callable[[RunningEtcd], Seen], *, flags: Sequence[str] = (), real: Path | None = None
+    tmp_path: Path, script: Callable[[EtcdProcess], Seen], *, flags: Sequence[str] = (), real: Path | None = None
 ) -> Both[Seen]:
     """Run `script` on a new member of each kind."""
 
@@ -78,7 +82,7 @@ def run_on_both(
 
 
 def run_on_version(
-    tmp_path: Path, version: str, script: Callable[[RunningEtcd], Seen], *, flags: Sequence[str] = ()
+    tmp_path: Path, version: str, script: Callable[[EtcdProcess], Seen], *, flags: Sequence[str] = ()
 ) -> Both[Seen]:
     """Run `script` on Go's etcd of `version`, and on ours that behaves as it. Both have settled their versions."""
     minor = version.rpartition(".")[0]
@@ -94,7 +98,7 @@ def run_on_version(
     return run_restarting(tmp_path, once, real=go_etcd(version) / "etcd", own_flags=[f"--behave-as={minor}"])
 
 
-def _read_version(server: RunningEtcd) -> Any:
+def _read_version(server: EtcdProcess) -> Any:
     with urllib.request.urlopen(f"{server.client_url}/version", timeout=PATIENCE_SECONDS) as answer:
         return json.load(answer)
 

@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, path_of
+from tests.harness import EtcdProcess
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd
 
 LEASES: Final = (7, 8, 1 << 40)
 SHA256_BYTES: Final = 32
@@ -31,7 +31,7 @@ class State:
     raft_index: int = field(compare=False)  # a start alone moves it
 
 
-def look(server: RunningEtcd) -> State:
+def look(server: EtcdProcess) -> State:
     """Ask for everything that must survive a move."""
     with Client(server.endpoint) as client:
         everything = pb.RangeRequest(key=b"\0", range_end=b"\0")
@@ -57,7 +57,7 @@ def look(server: RunningEtcd) -> State:
         )
 
 
-def write(server: RunningEtcd, seed: int, count: int) -> None:
+def write(server: EtcdProcess, seed: int, count: int) -> None:
     """Puts, deletes, transactions, leases, now and then a compaction; one more compaction and puts at the end."""
     rng = random.Random(seed)
     with Client(server.endpoint) as client:
@@ -93,7 +93,7 @@ def _write_once(client: Client, rng: random.Random, number: int) -> None:
         client.status("KV/Compact", compaction.SerializeToString())  # an older one than the last is refused
 
 
-def save_snapshot(server: RunningEtcd, path: Path) -> None:
+def save_snapshot(server: EtcdProcess, path: Path) -> None:
     """Write the Snapshot stream to `path`, its trailing SHA-256 left out: a db file."""
     with Client(server.endpoint) as client:
         stream = client.channel.stream(path_of("Maintenance/Snapshot"))

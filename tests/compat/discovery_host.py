@@ -15,9 +15,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import REPOSITORY, reference_binary
 
 PLAIN_PORT: Final = 12379
 SECURE_PORT: Final = 12380
@@ -58,7 +59,7 @@ def _play(folder: str, records: Mapping[str, Sequence[str]], lines: Sequence[str
     server = [sys.executable, "-m", "tests.name_server", json.dumps(records)]
     with subprocess.Popen(server, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as names:
         assert names.stdout is not None and names.stdout.readline() == b"ready\n"
-        with start_reference_etcd(Path(folder), client_port=PLAIN_PORT, binary=ours_binary("etcd"), flags=flags):
+        with start_etcd(Path(folder), client_port=PLAIN_PORT, binary=ours_binary("etcd"), flags=flags):
             programs = reference_binary("etcdctl"), ours_binary("etcdctl")
             print(json.dumps([[_run(program, line) for program in programs] for line in lines]))
 

@@ -12,9 +12,10 @@ from typing import Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.client import RpcClient
+from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 # A loaded machine with two cores: what does not come about in this time never will.
 PAUSE_SECONDS: Final = 0.05
@@ -22,17 +23,17 @@ REAL: Final = "real"
 OURS: Final = "ours"
 
 
-def binary_of(kind: str) -> Path | None:
-    """Return the program of a kind of member, as `start_reference_cluster` takes it."""
-    return ours_binary("etcd") if kind == OURS else None
+def binary_of(kind: str) -> Path:
+    """Return the program of a kind of member, as `start_etcd_cluster` takes it."""
+    return ours_binary("etcd") if kind == OURS else reference_binary("etcd")
 
 
 def start_mixed_cluster(folder: Path, kinds: Sequence[str], *, flags: Sequence[str] = ()) -> RunningCluster:
     """Start a new cluster of these kinds of members."""
-    return start_reference_cluster(folder, len(kinds), binaries=[binary_of(kind) for kind in kinds], flags=flags)
+    return start_etcd_cluster(folder, len(kinds), binaries=[binary_of(kind) for kind in kinds], flags=flags)
 
 
-def move_leader(cluster: RunningCluster, target: ClusterMember) -> None:
+def move_leader(cluster: RunningCluster, target: HarnessMember) -> None:
     """Have `target` lead, and return when it says so."""
     target_id = cluster.member_ids()[target.name]
     deadline = time.monotonic() + PATIENCE_SECONDS
@@ -44,7 +45,7 @@ def move_leader(cluster: RunningCluster, target: ClusterMember) -> None:
             time.sleep(PAUSE_SECONDS)  # nobody leads, or the target is behind
 
 
-def _find_leader(cluster: RunningCluster) -> ClusterMember | None:
+def _find_leader(cluster: RunningCluster) -> HarnessMember | None:
     try:
         return cluster.leader()
     except (LookupError, RuntimeError):
@@ -63,7 +64,7 @@ class View:
     leases: tuple[int, ...]
 
 
-def look(member: ClusterMember) -> View:
+def look(member: HarnessMember) -> View:
     """Ask one member, once it has applied what was committed before."""
     with RpcClient([member.endpoint]) as client:
         client.kv.get(b"k", timeout=PATIENCE_SECONDS)  # linearizable: it has applied what the others have
@@ -81,7 +82,7 @@ def look(member: ClusterMember) -> View:
     )
 
 
-def wait_agreed(members: Sequence[ClusterMember]) -> View:
+def wait_agreed(members: Sequence[HarnessMember]) -> View:
     """Wait until all members say the same, which only those may be late to that still apply; return it."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
@@ -96,16 +97,16 @@ def wait_agreed(members: Sequence[ClusterMember]) -> View:
         time.sleep(PAUSE_SECONDS)
 
 
-def _tell(members: Sequence[ClusterMember], views: Sequence[View]) -> str:
+def _tell(members: Sequence[HarnessMember], views: Sequence[View]) -> str:
     return "\n".join(f"{member.name}: {view}" for member, view in zip(members, views, strict=True))
 
 
-def promote(cluster: RunningCluster, member: ClusterMember) -> None:
+def promote(cluster: RunningCluster, member: HarnessMember) -> None:
     """Promote a learner as soon as it has caught up and told its name."""
     wait_until(lambda: _is_promoted(cluster, member), f"the promotion of {member.name}", pause_seconds=PAUSE_SECONDS)
 
 
-def _is_promoted(cluster: RunningCluster, member: ClusterMember) -> bool:
+def _is_promoted(cluster: RunningCluster, member: HarnessMember) -> bool:
     with RpcClient([cluster.members[0].endpoint]) as client:
         membership = client.cluster.member_list(timeout=PATIENCE_SECONDS).members
         found = next((known for known in membership if known.name == member.name), None)
@@ -119,7 +120,7 @@ def _is_promoted(cluster: RunningCluster, member: ClusterMember) -> bool:
     return False
 
 
-def remove_member(cluster: RunningCluster, member: ClusterMember) -> None:
+def remove_member(cluster: RunningCluster, member: HarnessMember) -> None:
     """Have the others remove a member, and end it."""
     member_id = cluster.member_ids()[member.name]
     cluster.members.remove(member)
@@ -147,7 +148,7 @@ def put_many(endpoints: Sequence[str], count: int, *, tasks: int = 100, value: b
     asyncio.run(run())
 
 
-def wait_read(member: ClusterMember, key: bytes, value: bytes) -> None:
+def wait_read(member: HarnessMember, key: bytes, value: bytes) -> None:
     """Wait until a member answers a linearizable read, with this value."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.harness import clean_environment
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment
 
 
 @dataclass(frozen=True)

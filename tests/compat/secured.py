@@ -19,9 +19,9 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from tests.clients.machine import go_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 # One attempt. What fails in this time is tried again, until PATIENCE_SECONDS are over.
 ATTEMPT_SECONDS = 10.0
@@ -49,7 +49,7 @@ class SecuredCluster:
         self._stack.close()
 
     def found(self, programs):
-        self._cluster = start_reference_cluster(
+        self._cluster = start_etcd_cluster(
             self._folder,
             len(programs),
             binaries=[binary_of(program) for program in programs],

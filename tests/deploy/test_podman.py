@@ -12,8 +12,9 @@ from tests.clients.machine import go_etcd
 from tests.deploy.image import IMAGE, build_image
 from tests.deploy.released import install_programs
 from tests.deploy.sandbox import sandbox
+from tests.harness import start_etcd
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY, start_reference_etcd
+from tests.reference import REPOSITORY
 
 # The sandbox has no systemd, and podman's default limits may exceed the hard ones.
 SETTINGS = """
@@ -68,7 +69,7 @@ def old_data(tmp_path_factory):
     """A data directory of each old image's program."""
     folder = tmp_path_factory.mktemp("old")
     for old, programs in {"3.5": go_etcd("3.5.36"), "3.7": go_etcd("3.7.4"), "0.7.0": install_programs()}.items():
-        member = start_reference_etcd(folder, name="x", binary=programs / "etcd", data_dir=folder / old)
+        member = start_etcd(folder, name="x", binary=programs / "etcd", data_dir=folder / old)
         with member, Client(member.endpoint) as client:
             client.put("key", old, timeout=PATIENCE_SECONDS)
     return folder

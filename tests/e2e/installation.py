@@ -18,8 +18,8 @@ from typing import Final
 from tests.clients.installed import Service, read_unit, read_variables
 from tests.e2e.console import type_commands
 from tests.e2e.hosts import Hosts
+from tests.harness import clean_environment
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment
 
 FOLDERS: Final = re.compile(r"(?<![\w./-])/(etc|var|data)/")
 INSTALLED: Final = "/opt/etcdkit/bin/etcd"

@@ -7,10 +7,10 @@ from contextlib import closing
 from etcdkit.base.errors import EtcdError
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
+from tests.harness import read_page
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import read_page
-from tests.reference_cluster import start_reference_cluster
 
 GATE_OFF = "--feature-gates=SelfRepair=false"
 INSTALLED = "self-repair: installed a peer's snapshot"
@@ -24,7 +24,7 @@ FLAGS = ["--snapshot-count=10", "--strict-reconfig-check=false"]
 def start_cluster(tmp_path, size=3, *, others=(), flags=(), **options):
     """The last members run the programs in `others`."""
     binaries = [ours_binary("etcd")] * (size - len(others)) + list(others)
-    return start_reference_cluster(tmp_path, size, binaries=binaries, flags=[*FLAGS, *flags], **options)
+    return start_etcd_cluster(tmp_path, size, binaries=binaries, flags=[*FLAGS, *flags], **options)
 
 
 def store_of(member):

@@ -11,9 +11,10 @@ from urllib.request import ProxyHandler, build_opener
 import pytest
 
 from etcdkit import Client, EtcdError
+from tests.harness import clean_environment
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY, clean_environment
+from tests.reference import REPOSITORY
 
 
 class Demo:

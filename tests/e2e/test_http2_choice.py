@@ -11,9 +11,9 @@ from etcdkit import Client
 from etcdkit.transport.http2.choice import BINDING, VARIABLE, find_binding_fault
 from etcdkit.transport.http2.server import IMPLEMENTATION
 from tests.compat.proxies import running_proxy
+from tests.harness import clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, free_port, start_reference_etcd
 
 needs_binding = pytest.mark.skipif(bool(find_binding_fault()), reason="needs the binding to libnghttp2")
 
@@ -46,7 +46,7 @@ def run_version(binary, wanted):
 
 def test_without_the_binding_a_member_and_a_proxy_serve_and_warn_once(without_binding, tmp_path):
     address = f"127.0.0.1:{free_port()}"
-    with start_reference_etcd(tmp_path, binary=without_binding, environment={VARIABLE: ""}) as member:
+    with start_etcd(tmp_path, binary=without_binding, environment={VARIABLE: ""}) as member:
         words = ["grpc-proxy", "start", f"--endpoints={member.endpoint}", f"--listen-addr={address}"]
         with running_proxy(without_binding, words, tmp_path / "proxy.log", ready="started gRPC proxy") as proxy:
             with Client(address, timeout=PATIENCE_SECONDS) as client:
@@ -70,7 +70,7 @@ def test_a_member_that_must_use_the_binding_does_not_start_without_it(without_bi
 @needs_binding
 @pytest.mark.parametrize(("wanted", "used", "advice"), [("", "nghttp2", []), ("h2", "h2", ["unset ETCDKIT_HTTP2"])])
 def test_with_the_binding_only_the_variable_selects_h2(wanted, used, advice, tmp_path):
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), environment={VARIABLE: wanted}) as member:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), environment={VARIABLE: wanted}) as member:
         assert build_metric(member) == [f'etcdkit_build_info{{http2="{used}"}} 1']
         doctor = [ours_binary("etcdctl"), f"--endpoints={member.endpoint}", "--command-timeout=4m", "doctor"]
         findings = subprocess.run(doctor, env=clean_environment(), capture_output=True, text=True, check=False).stdout
@@ -82,5 +82,5 @@ def test_with_the_binding_only_the_variable_selects_h2(wanted, used, advice, tmp
 
 @pytest.mark.parametrize("is_forked", [True, False])
 def test_members_of_the_tests_follow_the_variable(is_forked, tmp_path):
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), is_forked=is_forked) as member:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), is_forked=is_forked) as member:
         assert build_metric(member) == [f'etcdkit_build_info{{http2="{IMPLEMENTATION}"}} 1']

@@ -5,13 +5,13 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 from tests.compare.cluster import LEADER
 from tests.compare.leader import FOLLOWERS
-from tests.e2e.clusters.links import PIECE_BYTES, STRANGER, Links
-from tests.reference import free_port
+from tests.e2e.clusters.links import PIECE_BYTES, STRANGER, ProxiedLinks
+from tests.harness import free_port
 
 SLOW_BYTES_PER_SECOND = 64_000
 
 
-class PeerLinks(Links):
+class PeerLinks(ProxiedLinks):
     slow_target = None  # each connection to this member carries SLOW_BYTES_PER_SECOND
     _resets = False
 
@@ -39,7 +39,7 @@ class PeerLinks(Links):
                 await asyncio.sleep(len(data) / SLOW_BYTES_PER_SECOND)
 
 
-class ClientLinks(Links):
+class ClientLinks(ProxiedLinks):
     """A proxy before each client port. With them, a test chooses the member for a program that picks one at random."""
 
     def __init__(self, members):

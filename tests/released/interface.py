@@ -21,8 +21,8 @@ from etcdkit.base.errors import UNIMPLEMENTED, EtcdError
 from etcdkit.client.rpc import RpcClient
 from etcdkit.client.rpc.method import Method
 from etcdkit.pb import health_pb2, rpc_pb2, v3election_pb2, v3lock_pb2
+from tests.harness import free_port, start_etcd
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port, start_reference_etcd
 
 LIST = Path(__file__).with_name("interface.txt")
 # Beside those of gRPC and its gateway.
@@ -64,7 +64,7 @@ def served_routes(etcd: Path, folder: Path, lines: Iterable[str]) -> list[str]:
     """Start a member; return those of the routes that it knows."""
     metrics = f"127.0.0.1:{free_port()}"
     flags = ["--enable-pprof", f"--listen-metrics-urls=http://{metrics}"]
-    with start_reference_etcd(folder, binary=etcd, flags=flags) as member, RpcClient([member.endpoint]) as client:
+    with start_etcd(folder, binary=etcd, flags=flags) as member, RpcClient([member.endpoint]) as client:
         addresses = {"client": member.endpoint, "peer": member.peer_url.removeprefix("http://"), "metrics": metrics}
 
         def is_served(port: str, path: str) -> bool:

@@ -33,8 +33,8 @@ from pathlib import Path
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as rpc
+from tests.harness import EtcdProcess, clean_environment, start_etcd, wait_until_healthy
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, start_reference_etcd, wait_until_healthy
 
 FOLDER = Path(__file__).parent
 PASSWORD = "secret"
@@ -48,7 +48,7 @@ PEER_URLS = {name: f"unix://{name}:2380" for name in ("m1", "m2", "m3")}
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def connect(member: RunningEtcd, user: str = "root") -> RpcClient:
+def connect(member: EtcdProcess, user: str = "root") -> RpcClient:
     """Return a client as soon as the member serves. /health does not tell that while an alarm is raised."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
@@ -65,7 +65,7 @@ def connect(member: RunningEtcd, user: str = "root") -> RpcClient:
         time.sleep(0.02)
 
 
-def read_state(member: RunningEtcd) -> dict[str, object]:
+def read_state(member: EtcdProcess) -> dict[str, object]:
     """Return all that a member holds, as JSON values."""
     with connect(member) as client:
 
@@ -92,7 +92,7 @@ def read_state(member: RunningEtcd) -> dict[str, object]:
         }
 
 
-def call_v2(member: RunningEtcd, verb: str, path: str) -> dict:
+def call_v2(member: EtcdProcess, verb: str, path: str) -> dict:
     """Return the response; nothing if the member has no v2 API."""
     request = urllib.request.Request(f"{member.client_url}/v2/keys{path}", method=verb)
     try:
@@ -115,7 +115,7 @@ def run(program: Path, *words: object) -> str:
     return done.stdout
 
 
-def fill(member: RunningEtcd, etcdctl: Path) -> None:
+def fill(member: EtcdProcess, etcdctl: Path) -> None:
     with RpcClient([member.endpoint], command_timeout=PATIENCE_SECONDS) as client:
         for number in range(30):
             client.kv.put(b"/app/%d" % (number % 7), b"value %d" % number)
@@ -139,7 +139,7 @@ def fill(member: RunningEtcd, etcdctl: Path) -> None:
         run(etcdctl, f"--endpoints={member.endpoint}", *line.split())
 
 
-def write_more(member: RunningEtcd, name: str, *, raises_alarm: bool = False) -> None:
+def write_more(member: EtcdProcess, name: str, *, raises_alarm: bool = False) -> None:
     with connect(member) as client:
         client.maintenance.disarm()
         client.kv.put(f"/app/{name}".encode(), b"first")
@@ -153,7 +153,7 @@ def write_more(member: RunningEtcd, name: str, *, raises_alarm: bool = False) ->
             client.call(method.MAINTENANCE_ALARM, request)
 
 
-def save(etcdctl: Path, member: RunningEtcd, target: Path, *flags: str) -> dict[str, object]:
+def save(etcdctl: Path, member: EtcdProcess, target: Path, *flags: str) -> dict[str, object]:
     """Run `snapshot save`; return the state that a restore must give."""
     run(etcdctl, f"--endpoints={member.endpoint}", f"--user=root:{PASSWORD}", "snapshot", "save", *flags, target)
     return read_state(member) | {"v2": []}  # as in etcd, a snapshot has no v2 keys
@@ -162,7 +162,7 @@ def save(etcdctl: Path, member: RunningEtcd, target: Path, *flags: str) -> dict[
 def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
     etcd, etcdctl, etcdutl = (programs / name for name in ("etcd", "etcdctl", "etcdutl"))
     expected = {}
-    with start_reference_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=FLAGS) as member:
+    with start_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=FLAGS) as member:
         fill(member, etcdctl)
         expected["snapshot.db"] = save(etcdctl, member, out / "snapshot.db")
         if "--incremental" in run(etcdctl, "snapshot", "save", "--help"):
@@ -178,7 +178,7 @@ def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
         expected["copied.etcd"] = expected["stopped.etcd"]
     # The store is not committed after the start, so the last writes are only in the log.
     flags = [*FLAGS, "--backend-batch-interval=1h"]
-    with start_reference_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=flags, wait=False) as member:
+    with start_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=flags, wait=False) as member:
         write_more(member, "killed", raises_alarm=True)
         expected["killed.etcd"] = read_state(member)
         member.kill()
@@ -198,7 +198,7 @@ def write_second_history(programs: Path, logs: Path, out: Path) -> dict[str, obj
     shutil.copytree(out / "incremental", out / "histories")
     run(programs / "etcdutl", "snapshot", "restore", out / "snapshot.db", f"--data-dir={logs}/restored.etcd")
     flags = [*FLAGS, "--enable-v2=true"]  # a restore has no v2 keys, so authentication would forbid the first
-    with start_reference_etcd(logs, binary=programs / "etcd", name="restored", flags=flags) as member:
+    with start_etcd(logs, binary=programs / "etcd", name="restored", flags=flags) as member:
         for name in ("four", "five"):
             write_more(member, name)
             state = save(programs / "etcdctl", member, out / "histories", "--incremental")
@@ -208,7 +208,7 @@ def write_second_history(programs: Path, logs: Path, out: Path) -> dict[str, obj
 def write_aged(programs: Path, logs: Path, data_dir: Path) -> dict[str, object]:
     """Free many pages at once. LMDB reuses those first, so the records of later commits collect in its free tree."""
     flags = ["--bcrypt-cost=4", "--backend-batch-interval=1ms"]
-    with start_reference_etcd(logs, binary=programs / "etcd", data_dir=data_dir, flags=flags) as member:
+    with start_etcd(logs, binary=programs / "etcd", data_dir=data_dir, flags=flags) as member:
         fill(member, programs / "etcdctl")
         with connect(member) as client:
             for _ in range(30):
@@ -223,7 +223,7 @@ def write_aged(programs: Path, logs: Path, data_dir: Path) -> dict[str, object]:
 
 def write_as(version: str, programs: Path, logs: Path, out: Path) -> dict[str, object]:
     flags, data_dir = [*FLAGS, f"--behave-as={version}"], out / f"{version}.etcd"
-    with start_reference_etcd(logs, binary=programs / "etcd", data_dir=data_dir, flags=flags) as member:
+    with start_etcd(logs, binary=programs / "etcd", data_dir=data_dir, flags=flags) as member:
         fill(member, programs / "etcdctl")
         expected = {f"{version}.db": save(programs / "etcdctl", member, out / f"{version}.db")}
         write_more(member, "killed", raises_alarm=True)
@@ -233,7 +233,7 @@ def write_as(version: str, programs: Path, logs: Path, out: Path) -> dict[str, o
 
 
 @contextmanager
-def auto_joined(etcd: Path, logs: Path, folder: Path) -> Iterator[list[RunningEtcd]]:
+def auto_joined(etcd: Path, logs: Path, folder: Path) -> Iterator[list[EtcdProcess]]:
     """Run three members with `--auto-join` and their data in `folder`. They are healthy when the block begins."""
     (logs / "password").write_text(PASSWORD)
     listed = ",".join(f"{name}={url}" for name, url in PEER_URLS.items())
@@ -241,7 +241,7 @@ def auto_joined(etcd: Path, logs: Path, folder: Path) -> Iterator[list[RunningEt
     with chdir(logs), ExitStack() as stack:
         members = []
         for name, url in PEER_URLS.items():
-            member = start_reference_etcd(
+            member = start_etcd(
                 logs,
                 binary=etcd,
                 name=name,
@@ -256,7 +256,7 @@ def auto_joined(etcd: Path, logs: Path, folder: Path) -> Iterator[list[RunningEt
         yield members
 
 
-def read_cluster_state(member: RunningEtcd) -> dict[str, object]:
+def read_cluster_state(member: EtcdProcess) -> dict[str, object]:
     with connect(member) as client:
         return read_state(member) | {"cluster": client.maintenance.status().header.cluster_id}
 

@@ -7,9 +7,9 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import start_reference_etcd
 
 EMBEDDED = """
 async def main() -> None:
@@ -100,7 +100,7 @@ def test_a_star_import_needs_no_library_of_the_server(tmp_path: Path) -> None:
 
 
 def test_both_clients(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as member:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as member:
         printed, warnings = run(tmp_path, "-c", CLIENTS, member.endpoint)
 
     assert printed == "b'v'\nTrue\nb'w'\n"
@@ -112,7 +112,7 @@ def test_both_clients(tmp_path: Path) -> None:
 
 
 def test_a_transaction_and_a_watch(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as member:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as member:
         printed, warnings = run(tmp_path, "-c", REQUESTS, member.endpoint)
 
     assert printed == "b'v'\n"

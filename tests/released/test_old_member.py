@@ -11,10 +11,10 @@ from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import rewriting_database
 from tests.clients.machine import released_etcd
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_client
-from tests.reference import start_reference_etcd
 from tests.unit.embed.running_server import make_config
 from tests.unit.server.datadir.members import files_of
 
@@ -23,9 +23,7 @@ def test_offline_commands_and_an_old_member_with_a_wal_dir_exclude_each_other(tm
     data = tmp_path / "default.etcd"
 
     def start(**more):
-        return start_reference_etcd(
-            tmp_path, binary=released_etcd("0.4.1"), flags=[f"--wal-dir={tmp_path}/wal"], **more
-        )
+        return start_etcd(tmp_path, binary=released_etcd("0.4.1"), flags=[f"--wal-dir={tmp_path}/wal"], **more)
 
     def etcdutl(*words):
         command = [ours_binary("etcdutl"), *words, "--timeout=100ms", f"--data-dir={data}"]

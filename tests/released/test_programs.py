@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness import clean_environment
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment
 
 # In this order: the command, a text that it prints, and whether it then goes on running.
 EXAMPLES = (

@@ -13,9 +13,9 @@ from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.pb.rpc_pb2 import NOSPACE
 from etcdkit.storage.backend.store_version import expects_checksums
 from tests.clients.machine import released_etcd
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import start_reference_etcd
 from tests.released.stored_data import DIRECT, FLAGS, auto_joined, connect, read_cluster_state, read_state, run
 from tests.unit.server.datadir.members import utl
 from tools.releases import PREVIOUS
@@ -60,9 +60,7 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
         utl("snapshot", "restore", source, *point, f"--data-dir={data_dir}")
     flags = [*FLAGS, *(["--force-new-cluster"] if name == "copied.etcd" else [])]
 
-    with start_reference_etcd(
-        tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=flags, wait=False
-    ) as member:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=flags, wait=False) as member:
         assert read_state(member) == expected
         assert expects_checksums(data_dir / "member/snap/db") and not (data_dir / "member/store").exists()
         with connect(member, "alice") as alice, pytest.raises(PermissionDenied):
@@ -81,7 +79,7 @@ def test_a_rollback_to_the_previous_release_keeps_all_data(archives, tmp_path, n
     expected = read_expected(archives, f"etcdkit-{PREVIOUS}")[name]
 
     for step, binary in enumerate([ours_binary("etcd"), previous, ours_binary("etcd")]):
-        with start_reference_etcd(tmp_path, binary=binary, data_dir=tmp_path / name, flags=FLAGS, wait=False) as member:
+        with start_etcd(tmp_path, binary=binary, data_dir=tmp_path / name, flags=FLAGS, wait=False) as member:
             assert read_state(member) == expected
             with connect(member) as root:
                 root.maintenance.disarm()
@@ -97,7 +95,7 @@ def test_a_release_before_0_5_refuses_a_converted_store_and_opens_its_export(arc
     converted, exported = archives.copy(stored, tmp_path, name), tmp_path / "exported.etcd"
 
     def start(binary, data_dir):
-        return start_reference_etcd(tmp_path, binary=binary, data_dir=data_dir, flags=FLAGS, wait=False)
+        return start_etcd(tmp_path, binary=binary, data_dir=data_dir, flags=FLAGS, wait=False)
 
     with start(ours_binary("etcd"), converted) as member:
         with connect(member) as root:

@@ -5,10 +5,10 @@ import subprocess
 from contextlib import contextmanager
 
 from etcdkit.client.rpc.aio import AsyncRpcClient
+from tests.harness import clean_environment, start_etcd
+from tests.harness_cluster import ROOT
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, until
-from tests.reference import clean_environment, start_reference_etcd
-from tests.reference_cluster import ROOT
 from tests.soak.cluster import PASSWORD, run
 
 
@@ -33,7 +33,7 @@ async def check_last_backup(archiver, folder, ledger):
     timelines = await run(etcdutl, "snapshot", "ls", archives)
     assert timelines.startswith("history 1 (newest)"), f"the archiver took the cluster for another one: {timelines}"
     await run(etcdutl, "snapshot", "restore", archives, "--revision=0", f"--data-dir={folder}/restored.etcd")
-    with await asyncio.to_thread(start_reference_etcd, folder, name="restored", binary=ours_binary("etcd")) as member:
+    with await asyncio.to_thread(start_etcd, folder, name="restored", binary=ours_binary("etcd")) as member:
         login = {"user": ROOT, "password": PASSWORD.encode()}
         async with AsyncRpcClient([member.endpoint], command_timeout=PATIENCE_SECONDS, **login) as client:
             await ledger.check_content(client)

@@ -10,11 +10,11 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.system import find_port_owners
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from tests.e2e.clusters.board import Board
-from tests.e2e.clusters.links import STRANGER, Links
+from tests.e2e.clusters.links import STRANGER, ProxiedLinks
 from tests.e2e.slow_disk import changing_disk, set_sync_ms
+from tests.harness import clean_environment, free_port
+from tests.harness_cluster import ROOT, start_etcd_cluster
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, free_port
-from tests.reference_cluster import ROOT, start_reference_cluster
 
 PASSWORD = "secret"
 # With the default count, a run would end before the first WAL file is removed.
@@ -25,7 +25,7 @@ CALL_SECONDS = 15.0
 MEASURING = ContextVar("measuring", default=None)
 
 
-class TlsLinks(Links):
+class TlsLinks(ProxiedLinks):
     """The bytes are encrypted, so the owner of a socket tells which member dials."""
 
     def __init__(self, listen_ports, proxy_ports):
@@ -102,7 +102,7 @@ async def running_soak_board(folder, binaries, flags=(), **limits):
     try:
         # In a thread: the links are part of this loop.
         cluster = await asyncio.to_thread(
-            start_reference_cluster,
+            start_etcd_cluster,
             folder,
             len(binaries),
             ports=[(free_port(), port) for port in proxy_ports],

@@ -13,11 +13,11 @@ from benchmarks.turns import running_on
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.e2e.repairs import CONFIRMED, INSTALLED, store_of
+from tests.harness_cluster import start_etcd_cluster
 from tests.memory_limit import NOT_ENFORCED, memory_limit
 from tests.ours import ours_binary
 from tests.patience import wait_until
 from tests.reference import REPOSITORY
-from tests.reference_cluster import start_reference_cluster
 from tests.small_disk import MIB
 
 pytestmark = pytest.mark.skipif(not os.environ.get("ETCDKIT_SIZES"), reason="it takes all cores: `make sizes` runs it")
@@ -76,7 +76,7 @@ def test_a_size_of_the_manual_is_enough(scale, tmp_path):
         assert limit.is_enforced, NOT_ENFORCED
     with (
         running_on(sorted(os.sched_getaffinity(0))[:cores]),
-        start_reference_cluster(
+        start_etcd_cluster(
             tmp_path,
             3,
             binaries=[ours_binary("etcd")] * 3,

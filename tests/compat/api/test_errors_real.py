@@ -24,8 +24,8 @@ from etcdkit.base.errors import (
 from etcdkit.client.rpc.request import operation
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Both, Client, path_of, run_on_both
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
-from tests.reference import RunningEtcd, start_reference_etcd
 
 Status = tuple[int, str]
 REQUEST_BYTES_MAX: Final = 1_572_864
@@ -261,7 +261,7 @@ class Seen(NamedTuple):
     closes: dict[str, bool]
 
 
-def script(server: RunningEtcd) -> Seen:
+def script(server: EtcdProcess) -> Seen:
     with Client(server.endpoint) as client:
         for number in range(1, 10):
             assert client.status("KV/Put", put(b"k%d" % number, value=b"v").SerializeToString()) == (0, "")
@@ -286,7 +286,7 @@ def status_with_timeout(client: Client, value: bytes) -> Status:
     return 0, ""
 
 
-def closes_after(server: RunningEtcd, noise: bytes) -> bool:
+def closes_after(server: EtcdProcess, noise: bytes) -> bool:
     """Return whether the server ends a connection that says `noise`; the client keeps its end open."""
     host, _, port = server.endpoint.rpartition(":")
     with socket.create_connection((host, int(port)), timeout=NOISE_SECONDS_MAX) as connection:
@@ -376,7 +376,7 @@ def test_deadlines(seen: Both[Seen]) -> None:
 
 def test_a_deadline_that_has_passed(tmp_path: Path) -> None:
     """The real one says Unknown or DeadlineExceeded, as it happens; the second is what clients expect."""
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server, Client(server.endpoint) as client:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as server, Client(server.endpoint) as client:
         assert status_with_timeout(client, b"1n") == (DEADLINE_EXCEEDED, "context deadline exceeded")
         assert status_with_timeout(client, b"10S") == (0, "")
 
@@ -389,7 +389,7 @@ def test_an_unknown_sort_target_is_refused(tmp_path: Path) -> None:
     """It ends the process of a 3.5.1; later ones refuse it. An unknown order sorts nothing."""
     refused = (INVALID_ARGUMENT, "etcdserver: invalid sort option")
     unknown = get(b"a", range_end=b"z", sort_target=9)
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server, Client(server.endpoint) as client:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as server, Client(server.endpoint) as client:
         assert client.status("KV/Range", unknown.SerializeToString()) == refused
         assert client.status("KV/Txn", txn(unknown).SerializeToString()) == refused
         assert client.status("KV/Txn", txn(txn(unknown)).SerializeToString()) == refused

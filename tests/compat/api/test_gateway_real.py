@@ -10,8 +10,8 @@ from typing import Final
 from tests.compat import gateway_requests
 from tests.compat.both import run_on_both
 from tests.compat.gateway_requests import Request
+from tests.harness import EtcdProcess
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd
 
 HEADERS: Final = (
     "content-type",
@@ -25,7 +25,7 @@ HEADERS: Final = (
 Answer = tuple[int, dict[str, str], bytes]
 
 
-def ask(server: RunningEtcd, request: Request) -> Answer:
+def ask(server: EtcdProcess, request: Request) -> Answer:
     """Return status, the headers that matter, and the body."""
     host, _, port = server.endpoint.rpartition(":")
     connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE_SECONDS)
@@ -54,7 +54,7 @@ def blurred(answer: Answer, request: Request) -> Answer:
 
 
 def test_every_request_is_answered_alike(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Answer]:
+    def script(server: EtcdProcess) -> list[Answer]:
         return [blurred(ask(server, request), request) for request in gateway_requests.ALL]
 
     both = run_on_both(tmp_path, script)

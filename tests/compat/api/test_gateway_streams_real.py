@@ -18,11 +18,11 @@ from websockets.exceptions import ConnectionClosed
 from tests.compat.api.test_gateway_real import Answer, ask
 from tests.compat.both import run_on_both
 from tests.compat.gateway_requests import Request
+from tests.harness import EtcdProcess
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd
 
 
-def talk(server: RunningEtcd, path: str, messages: Sequence[str | bytes], count: int, **options: Any) -> list[Any]:
+def talk(server: EtcdProcess, path: str, messages: Sequence[str | bytes], count: int, **options: Any) -> list[Any]:
     """Send messages over a WebSocket and return the first `count` that come back; None where it was closed."""
 
     async def run() -> list[Any]:
@@ -46,7 +46,7 @@ CREATE: Final = '{"create_request":{"key":"Zm9v"}}'
 
 
 def test_web_sockets(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         return [
             talk(server, "/v3/watch", [CREATE, CREATE], 2),
             talk(server, "/v3/watch", [CREATE[:20], CREATE[20:]], 1),
@@ -63,7 +63,7 @@ def test_web_sockets(tmp_path: Path) -> None:
 
 
 def test_a_snapshot_is_a_database_and_its_digest(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         for number in range(20):
             value = b64encode(bytes([number]) * 50_000).decode()
             ask(server, Request("/v3/kv/put", json.dumps({"key": b64encode(b"k%d" % number).decode(), "value": value})))
@@ -150,7 +150,7 @@ def test_random_requests_are_answered_alike(tmp_path: Path) -> None:
     requests = RandomRequests(seed=7)
     todo = [requests.next() for _ in range(520)]
 
-    def script(server: RunningEtcd) -> list[Answer]:
+    def script(server: EtcdProcess) -> list[Answer]:
         return [without_remaining_time(ask(server, request)) for request in todo]
 
     both = run_on_both(tmp_path, script)

@@ -15,8 +15,8 @@ from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
 from tests.compat.both import Client, Starter, path_of, run_on_both, run_restarting
+from tests.harness import EtcdProcess
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd
 
 # What a loaded machine may take between a grant and the question for its time.
 SECONDS_PASSED_MAX: Final = 15
@@ -81,7 +81,7 @@ class KeepAlive:
         return self._stream.read(PATIENCE_SECONDS)
 
 
-def odd_requests(server: RunningEtcd) -> list[Any]:
+def odd_requests(server: EtcdProcess) -> list[Any]:
     """Ids and TTLs at the edges; ids that the server chooses are only looked at."""
     with Client(server.endpoint) as client:
         leases = Leases(client)
@@ -98,7 +98,7 @@ def odd_requests(server: RunningEtcd) -> list[Any]:
         return seen
 
 
-def keys_of_leases(server: RunningEtcd) -> list[Any]:
+def keys_of_leases(server: EtcdProcess) -> list[Any]:
     """A key belongs to the lease of its last put; transactions attach too; a revoke takes exactly what is attached."""
     with Client(server.endpoint) as client:
         leases = Leases(client)
@@ -122,7 +122,7 @@ def keys_of_leases(server: RunningEtcd) -> list[Any]:
         return seen
 
 
-def keep_alives(server: RunningEtcd) -> list[Any]:
+def keep_alives(server: EtcdProcess) -> list[Any]:
     """Answers in order, TTL 0 for what is unknown, and a regular end."""
     with Client(server.endpoint) as client:
         leases = Leases(client)
@@ -138,7 +138,7 @@ def keep_alives(server: RunningEtcd) -> list[Any]:
         return seen
 
 
-def broken_keep_alive(server: RunningEtcd) -> tuple[int, str]:
+def broken_keep_alive(server: EtcdProcess) -> tuple[int, str]:
     with Client(server.endpoint) as client:
         stream = client.channel.stream(path_of("Lease/LeaseKeepAlive"))
         stream.write(b"\x08")
@@ -172,7 +172,7 @@ def next_deletes(stream: BlockingStream) -> list[kv_pb2.Event]:
 
 
 def test_what_expires_goes_in_one_revision_in_the_order_of_keys(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         with Client(server.endpoint) as client, Client(server.endpoint) as watching:
             leases = Leases(client)
             stream = watch_deletes(watching)

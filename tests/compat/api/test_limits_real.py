@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, run_on_both
-from tests.reference import RunningEtcd
+from tests.harness import EtcdProcess
 
 REQUEST_BYTES: Final = 2000
 # What gRPC takes beyond that; what it says of more is its own text.
@@ -42,7 +42,7 @@ TXNS: Final = [
 
 
 def test_operations_of_a_transaction(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[tuple[int, str]]:
+    def script(server: EtcdProcess) -> list[tuple[int, str]]:
         with Client(server.endpoint) as client:
             return [client.status("KV/Txn", request.SerializeToString()) for request in TXNS]
 
@@ -56,7 +56,7 @@ def test_the_size_of_a_request(tmp_path: Path) -> None:
     sizes = [*range(REQUEST_BYTES - 80, REQUEST_BYTES - 40, 8), REQUEST_BYTES - 20, REQUEST_BYTES, REQUEST_BYTES + 100]
     large = [REQUEST_BYTES + OVERHEAD_BYTES - 10, REQUEST_BYTES + OVERHEAD_BYTES + 10]
 
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         with Client(server.endpoint) as client:
             seen: list[Any] = []
             for size in (*sizes, *large):

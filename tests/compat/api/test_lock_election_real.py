@@ -9,14 +9,14 @@ from etcdkit.pb import kv_pb2, rpc_pb2, v3election_pb2, v3lock_pb2
 from tests.compat import queues
 from tests.compat.both import Client, Starter, run_on_both, run_restarting
 from tests.compat.queues import RandomQueues, ask, granted, outcome, revoke, start, wait_keys
+from tests.harness import EtcdProcess
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd
 
 LockRequest, CampaignRequest = v3lock_pb2.LockRequest, v3election_pb2.CampaignRequest
 
 
 def test_random_work_is_answered_alike(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         with Client(server.endpoint) as client:
             return RandomQueues(client, seed=20).run(520)
 
@@ -27,7 +27,7 @@ def test_random_work_is_answered_alike(tmp_path: Path) -> None:
 
 
 def test_waiters_get_the_lock_in_the_order_of_their_coming(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         with Client(server.endpoint) as client:
             leases = [granted(client, 2000 + number) for number in range(8)]
             calls = []
@@ -49,7 +49,7 @@ def test_waiters_get_the_lock_in_the_order_of_their_coming(tmp_path: Path) -> No
 
 
 def test_a_waiter_whose_lease_died_does_not_get_the_lock(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         with Client(server.endpoint) as client:
             holder, waiter = granted(client, 1), granted(client, 2)
             seen = [ask(client, queues.LOCK, LockRequest(name=b"l", lease=holder), v3lock_pb2.LockResponse)]
@@ -69,7 +69,7 @@ def test_a_waiter_whose_lease_died_does_not_get_the_lock(tmp_path: Path) -> None
 def test_nor_does_one_whose_place_another_has_taken(tmp_path: Path) -> None:
     """The lease came back, and with it a key of the same name: it is not the waiter's."""
 
-    def script(server: RunningEtcd) -> Any:
+    def script(server: EtcdProcess) -> Any:
         with Client(server.endpoint) as client:
             holder, waiter = granted(client, 1), granted(client, 2)
             ask(client, queues.LOCK, LockRequest(name=b"l", lease=holder), v3lock_pb2.LockResponse)
@@ -90,7 +90,7 @@ def test_nor_does_one_whose_place_another_has_taken(tmp_path: Path) -> None:
 def test_a_candidate_whose_lease_died_does_not_lead(tmp_path: Path) -> None:
     """Where 3.5.1 tells it that it was elected."""
 
-    def script(server: RunningEtcd) -> Any:
+    def script(server: EtcdProcess) -> Any:
         with Client(server.endpoint) as client:
             first, second = granted(client, 1), granted(client, 2)
             ask(client, queues.CAMPAIGN, CampaignRequest(name=b"e", lease=first), v3election_pb2.CampaignResponse)
@@ -107,7 +107,7 @@ def test_a_candidate_whose_lease_died_does_not_lead(tmp_path: Path) -> None:
 
 
 def test_who_brings_no_lease_gets_one_of_a_minute(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> Any:
+    def script(server: EtcdProcess) -> Any:
         with Client(server.endpoint) as client:
             answer = ask(client, queues.LOCK, LockRequest(name=b"l"), v3lock_pb2.LockResponse)
             lease = int(answer.key.removeprefix(b"l/"), 16)
@@ -123,7 +123,7 @@ def test_who_brings_no_lease_gets_one_of_a_minute(tmp_path: Path) -> None:
 
 
 def test_one_who_enters_again_with_another_value_proclaims_it(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         with Client(server.endpoint) as client:
             lease = granted(client, 1)
             seen: list[Any] = []
@@ -140,7 +140,7 @@ def test_one_who_enters_again_with_another_value_proclaims_it(tmp_path: Path) ->
 
 
 def test_entering_again_takes_one_revision_more_than_upstream(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[int]:
+    def script(server: EtcdProcess) -> list[int]:
         with Client(server.endpoint) as client:
             request = LockRequest(name=b"l", lease=granted(client, 1))
             return [ask(client, queues.LOCK, request, v3lock_pb2.LockResponse).header.revision for _ in range(4)]
@@ -151,7 +151,7 @@ def test_entering_again_takes_one_revision_more_than_upstream(tmp_path: Path) ->
 
 
 def test_observers_see_every_leader_and_every_proclamation(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         with Client(server.endpoint) as client:
             observing = start(client, queues.OBSERVE, v3election_pb2.LeaderRequest(name=b"e"))
             seen: list[Any] = []
@@ -213,7 +213,7 @@ def test_a_lock_survives_the_restart_of_its_member(tmp_path: Path) -> None:
 def test_messages_that_are_none(tmp_path: Path) -> None:
     methods = [queues.LOCK, queues.UNLOCK, queues.CAMPAIGN, queues.PROCLAIM, queues.LEADER, queues.RESIGN]
 
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         with Client(server.endpoint) as client:
             return [client.status(method, b"\x0a\xff")[0] for method in methods]
 

@@ -17,8 +17,9 @@ from etcdkit.server.repair.export_data_dir import export_data_dir
 from tests.compat.both import NEWER_VERSIONS, run_on_version
 from tests.compat.operations import Operation, generate
 from tests.compat.transcript import Reply, record
+from tests.harness import free_port, start_etcd
 from tests.ours import ours_binary
-from tests.reference import free_port, start_reference_etcd
+from tests.reference import reference_binary
 
 SEEDS = (1, 2, 3, 4, 5)
 SEEDS_OF_HASH = (6, 7)
@@ -27,9 +28,9 @@ HASH_KV = Operation(b"/etcdserverpb.Maintenance/HashKV", b"", "HashKV")
 HASH = Operation(b"/etcdserverpb.Maintenance/Hash", b"", "Hash")
 
 
-def _run(tmp_path: Path, ports: tuple[int, int], operations: list[Operation], binary: Path | None) -> list[Reply]:
+def _run(tmp_path: Path, ports: tuple[int, int], operations: list[Operation], binary: Path) -> list[Reply]:
     tmp_path.mkdir(exist_ok=True)
-    with start_reference_etcd(tmp_path, client_port=ports[0], peer_port=ports[1], binary=binary) as server:
+    with start_etcd(tmp_path, client_port=ports[0], peer_port=ports[1], binary=binary) as server:
         return record(server.endpoint, operations)
 
 
@@ -76,7 +77,7 @@ def test_same_answers_as_the_version_that_we_behave_as(tmp_path, version, seed):
 def _compare(tmp_path: Path, seed: int, operations: list[Operation], ports: tuple[int, int] | None = None) -> None:
     ports = ports or (free_port(), free_port())
 
-    theirs = _run(tmp_path / "real", ports, operations, None)
+    theirs = _run(tmp_path / "real", ports, operations, reference_binary("etcd"))
     ours = _run(tmp_path / "ours", ports, operations, ours_binary("etcd"))
 
     for number, (operation, expected, actual) in enumerate(zip(operations, theirs, ours, strict=True)):

@@ -16,9 +16,10 @@ from typing import Any, Final
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, UNKNOWN
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
+from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 PUT: Final = ("KV/Put", pb.PutRequest(key=b"a", value=b"v").SerializeToString())
 GET: Final = ("KV/Range", pb.RangeRequest(key=b"a").SerializeToString())
@@ -36,7 +37,7 @@ class Askers:
         self._threads: list[threading.Thread] = []
 
     def ask(
-        self, name: str, member: ClusterMember, call: tuple[str, bytes], start: threading.Event | None = None
+        self, name: str, member: HarnessMember, call: tuple[str, bytes], start: threading.Event | None = None
     ) -> None:
         """Ask when `start` is set, on a connection that was made before."""
         is_connected = threading.Event()
@@ -59,7 +60,7 @@ class Askers:
         return {name: self.seen[name] for name in sorted(self.seen)}
 
 
-def wait_leaderless(member: ClusterMember) -> None:
+def wait_leaderless(member: HarnessMember) -> None:
     """Return when a member says that nobody leads."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     with Client(member.endpoint) as client:
@@ -91,7 +92,9 @@ def as_3_5_33(seen: dict[str, Any]) -> dict[str, Any]:
 
 def on_cluster(folder: Path, script: Callable[[RunningCluster], dict[str, Any]], *, ours: bool) -> dict[str, Any]:
     folder.mkdir()
-    with start_reference_cluster(folder, 3, binaries=[ours_binary("etcd")] * 3 if ours else ()) as cluster:
+    with start_etcd_cluster(
+        folder, 3, binaries=[ours_binary("etcd") if ours else reference_binary("etcd")] * 3
+    ) as cluster:
         return script(cluster)
 
 

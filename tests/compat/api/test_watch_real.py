@@ -16,16 +16,16 @@ from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, path_of, run_on_both
 from tests.compat.watching import Player
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, start_reference_etcd
 
 SEEDS = (1, 2, 3, 4, 5, 6)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_watchers_see_the_same(tmp_path: Path, seed: int) -> None:
-    def script(server: RunningEtcd) -> Player:
+    def script(server: EtcdProcess) -> Player:
         player = Player(server.endpoint, seed)
         player.play()
         return player
@@ -46,7 +46,7 @@ def request(key: bytes = b"k", **fields: object) -> pb.WatchCreateRequest:
 class Talk:
     """One stream, asked and answered by hand; every response is kept as it came."""
 
-    def __init__(self, server: RunningEtcd) -> None:
+    def __init__(self, server: EtcdProcess) -> None:
         self.client = Client(server.endpoint)
         self._channel = Client(server.endpoint).channel
         self.call = self._channel.stream(path_of("Watch/Watch"))
@@ -95,7 +95,7 @@ class Talk:
             self.read(1)
 
 
-def ids(server: RunningEtcd) -> list[pb.WatchResponse]:
+def ids(server: EtcdProcess) -> list[pb.WatchResponse]:
     """Given and chosen ids, one in use, ids after a cancel, unknown ones: a progress answer shows that none came."""
     with Talk(server) as talk:
         for watch_id in (0, 2, 0, 0, 0, 2, -1, -9, 1 << 40, 0):
@@ -113,7 +113,7 @@ def ids(server: RunningEtcd) -> list[pb.WatchResponse]:
         return talk.responses
 
 
-def compacted(server: RunningEtcd) -> list[pb.WatchResponse]:
+def compacted(server: EtcdProcess) -> list[pb.WatchResponse]:
     """A watch of what is gone is cancelled; its id is then unknown, and free."""
     with Talk(server) as talk:
         for _ in range(5):
@@ -126,7 +126,7 @@ def compacted(server: RunningEtcd) -> list[pb.WatchResponse]:
         return talk.responses
 
 
-def fragments(server: RunningEtcd) -> list[pb.WatchResponse]:
+def fragments(server: EtcdProcess) -> list[pb.WatchResponse]:
     """One revision of 1.2 MB, with the values before: in fragments at the same places, or in one response."""
     write = pb.TxnRequest()
     for number in range(4):
@@ -146,7 +146,7 @@ def fragments(server: RunningEtcd) -> list[pb.WatchResponse]:
         return responses + talk.responses
 
 
-def strange(server: RunningEtcd) -> list[pb.WatchResponse]:
+def strange(server: EtcdProcess) -> list[pb.WatchResponse]:
     """An empty request, an unknown filter, a filter twice, a key of nothing."""
     with Talk(server) as talk:
         talk.call.write(b"")
@@ -163,7 +163,7 @@ def strange(server: RunningEtcd) -> list[pb.WatchResponse]:
 
 
 @pytest.mark.parametrize("script", [ids, compacted, strange], ids=lambda script: script.__name__)
-def test_answers_are_the_same(tmp_path: Path, script: Callable[[RunningEtcd], list[pb.WatchResponse]]) -> None:
+def test_answers_are_the_same(tmp_path: Path, script: Callable[[EtcdProcess], list[pb.WatchResponse]]) -> None:
     both = run_on_both(tmp_path, script)
 
     assert both.ours == both.theirs
@@ -178,7 +178,7 @@ def test_fragments_are_cut_at_the_same_places(tmp_path: Path) -> None:
 
 
 def test_a_message_that_is_no_request_ends_the_stream(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> tuple[int, str]:
+    def script(server: EtcdProcess) -> tuple[int, str]:
         with Talk(server) as talk, pytest.raises(EtcdError) as caught:
             talk.create(request())
             talk.call.write(b"\x0a\x05ab")
@@ -190,7 +190,7 @@ def test_a_message_that_is_no_request_ends_the_stream(tmp_path: Path) -> None:
     assert both.ours == both.theirs
 
 
-def negative(server: RunningEtcd) -> list[pb.WatchResponse]:
+def negative(server: EtcdProcess) -> list[pb.WatchResponse]:
     with Talk(server) as talk:
         talk.put()
         talk.create(request(start_revision=-3))
@@ -211,7 +211,7 @@ def test_a_negative_start(tmp_path: Path) -> None:
 
 def test_a_delete_at_the_compacted_revision_is_still_told(tmp_path: Path) -> None:
     """3.5.1 has forgotten it (etcd issue 18089); 3.5.16 and later keep it, and so do we."""
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server, Talk(server) as talk:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as server, Talk(server) as talk:
         talk.put()
         talk.delete()
         talk.compact(3)
@@ -223,7 +223,7 @@ def test_a_delete_at_the_compacted_revision_is_still_told(tmp_path: Path) -> Non
 def test_progress_is_told_without_asking(tmp_path: Path) -> None:
     """To those who wanted it, when nothing happened to their keys."""
 
-    def script(server: RunningEtcd) -> list[pb.WatchResponse]:
+    def script(server: EtcdProcess) -> list[pb.WatchResponse]:
         with Talk(server) as talk:
             talk.create(request(b"silent", progress_notify=True))
             talk.create(request(b"other"))

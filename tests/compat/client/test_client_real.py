@@ -15,19 +15,20 @@ from etcdkit.base.errors import CANCELED, DEADLINE_EXCEEDED, UNAVAILABLE, Compac
 from etcdkit.client.rpc import AsyncRpcClient, RpcClient
 from etcdkit.client.rpc.request import compare, put_request, range_request, watch_request
 from etcdkit.pb import rpc_pb2 as rpc
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_async_client, patient_client
-from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    with start_reference_etcd(tmp_path_factory.mktemp("client")) as running:
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
+    with start_etcd(tmp_path_factory.mktemp("client"), binary=reference_binary("etcd")) as running:
         yield running
 
 
-def test_kv_of_the_synchronous_client(server: RunningEtcd) -> None:
+def test_kv_of_the_synchronous_client(server: EtcdProcess) -> None:
     with patient_client([server.endpoint]) as client:
         client.kv.put(b"kv/a", b"1")
         assert client.kv.put(b"kv/a", b"2", prev_kv=True).prev_kv.value == b"1"
@@ -40,7 +41,7 @@ def test_kv_of_the_synchronous_client(server: RunningEtcd) -> None:
             client.kv.get(b"")
 
 
-def test_txn_takes_the_branch_that_holds(server: RunningEtcd) -> None:
+def test_txn_takes_the_branch_that_holds(server: EtcdProcess) -> None:
     with patient_client([server.endpoint]) as client:
         fresh = compare("create", b"txn", "=", 0)
         first, second = (client.kv.txn([fresh], [put_request(b"txn", b"v")], [range_request(b"txn")]) for _ in "12")
@@ -48,7 +49,7 @@ def test_txn_takes_the_branch_that_holds(server: RunningEtcd) -> None:
         assert second.responses[0].response_range.kvs[0].value == b"v"
 
 
-def test_compaction_forgets(server: RunningEtcd) -> None:
+def test_compaction_forgets(server: EtcdProcess) -> None:
     with patient_client([server.endpoint]) as client:
         before = client.kv.put(b"compact", b"1").header.revision
         client.kv.compact(client.kv.put(b"compact", b"2").header.revision, physical=True)
@@ -60,7 +61,7 @@ def test_compaction_forgets(server: RunningEtcd) -> None:
             assert watcher.read(PATIENCE_SECONDS) is None
 
 
-def test_leases_live_and_end(server: RunningEtcd) -> None:
+def test_leases_live_and_end(server: EtcdProcess) -> None:
     with patient_client([server.endpoint]) as client:
         lease = client.lease.grant(60).ID
         client.kv.put(b"leased", b"v", lease=lease)
@@ -74,7 +75,7 @@ def test_leases_live_and_end(server: RunningEtcd) -> None:
             client.lease.keep_alive_once(lease)
 
 
-def test_maintenance_asks_the_member(server: RunningEtcd) -> None:
+def test_maintenance_asks_the_member(server: EtcdProcess) -> None:
     with patient_client([server.endpoint]) as client:
         assert client.maintenance.status().version == "3.5.1"
         assert client.maintenance.hash_kv().hash
@@ -86,7 +87,7 @@ def test_maintenance_asks_the_member(server: RunningEtcd) -> None:
         assert [member.name for member in client.cluster.member_list().members] == ["default"]
 
 
-def test_watch_delivers_and_reports_progress(server: RunningEtcd) -> None:
+def test_watch_delivers_and_reports_progress(server: EtcdProcess) -> None:
     with patient_client([server.endpoint]) as client:
         revision = client.kv.put(b"watched", b"1").header.revision
         with client.watch(watch_request(b"watched", start_revision=revision)) as watcher:
@@ -99,7 +100,7 @@ def test_watch_delivers_and_reports_progress(server: RunningEtcd) -> None:
                 watcher.read(0.01)
 
 
-def test_a_dead_endpoint_is_passed_over(server: RunningEtcd) -> None:
+def test_a_dead_endpoint_is_passed_over(server: EtcdProcess) -> None:
     with patient_client([f"127.0.0.1:{free_port()}", server.endpoint]) as client:
         assert [client.kv.get(b"k").header.cluster_id > 0 for _ in range(4)] == [True] * 4
 
@@ -162,7 +163,7 @@ def test_a_void_token_is_renewed(tmp_path: Path) -> None:
                         wrong.kv.get(b"k")
 
 
-def test_the_asynchronous_client_does_the_same(server: RunningEtcd) -> None:
+def test_the_asynchronous_client_does_the_same(server: EtcdProcess) -> None:
     async def use() -> None:
         async with patient_async_client([f"127.0.0.1:{free_port()}", server.endpoint]) as client:
             revision = (await client.kv.put(b"async", b"1")).header.revision
@@ -231,10 +232,10 @@ def test_the_synchronous_client_brings_no_event_loop_in() -> None:
     assert done.stdout.strip() == "[]"
 
 
-def _start(directory: Path, ports: tuple[int, int]) -> RunningEtcd:
-    return start_reference_etcd(directory, client_port=ports[0], peer_port=ports[1])
+def _start(directory: Path, ports: tuple[int, int]) -> EtcdProcess:
+    return start_etcd(directory, binary=reference_binary("etcd"), client_port=ports[0], peer_port=ports[1])
 
 
-def _etcdctl(running: RunningEtcd, words: str) -> None:
+def _etcdctl(running: EtcdProcess, words: str) -> None:
     command = [str(reference_binary("etcdctl")), f"--endpoints={running.endpoint}", *words.split()]
     subprocess.run(command, check=True, capture_output=True, env=clean_environment())

@@ -18,10 +18,11 @@ from etcdkit.base.errors import UNAVAILABLE
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.api.test_timeouts_real import PUT
 from tests.compat.both import Client
+from tests.harness import free_port
+from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import free_port
-from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 CONNECTION_LOST: Final = (UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost")
 PIECE_BYTES: Final = 65536
@@ -89,17 +90,17 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
     writer.transport.abort()
 
 
-async def start_cluster(folder: Path, network: Network, binary: Path | None) -> RunningCluster:
+async def start_cluster(folder: Path, network: Network, binary: Path) -> RunningCluster:
     """Start three members that know each other by their ports in the network."""
     listen_ports = [free_port() for _ in range(3)]
     ports = [(free_port(), await network.open(port)) for port in listen_ports]
     own_flags = [[f"--listen-peer-urls=http://127.0.0.1:{port}", *ELECTION_FLAGS] for port in listen_ports]
     return await asyncio.to_thread(
-        start_reference_cluster, folder, 3, ports=ports, binaries=[binary] * 3, own_flags=own_flags
+        start_etcd_cluster, folder, 3, ports=ports, binaries=[binary] * 3, own_flags=own_flags
     )
 
 
-def measure(member: ClusterMember, name: str) -> float:
+def measure(member: HarnessMember, name: str) -> float:
     """Return the sum of a metric's samples."""
     with urllib.request.urlopen(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS) as answer:
         text = answer.read().decode()
@@ -107,19 +108,19 @@ def measure(member: ClusterMember, name: str) -> float:
     return sum(map(float, samples))
 
 
-def count_losses(member: ClusterMember, peer_id: int) -> int:
+def count_losses(member: HarnessMember, peer_id: int) -> int:
     """Return how often a member has lost another one."""
     lines = member.log_path.read_text().splitlines()
     return sum("peer became inactive" in line and f"{peer_id:x}" in line for line in lines)
 
 
-def status(member: ClusterMember) -> pb.StatusResponse:
+def status(member: HarnessMember) -> pb.StatusResponse:
     with Client(member.endpoint) as client:
         answer: pb.StatusResponse = client.call("Maintenance/Status", pb.StatusRequest(), pb.StatusResponse)
     return answer
 
 
-def put(member: ClusterMember) -> tuple[int, str]:
+def put(member: HarnessMember) -> tuple[int, str]:
     with Client(member.endpoint) as client:
         return client.status(*PUT)
 
@@ -158,7 +159,7 @@ async def try_to_lose_a_write(cluster: RunningCluster, network: Network) -> tupl
     return seen
 
 
-async def run(folder: Path, binary: Path | None) -> tuple[int, str]:
+async def run(folder: Path, binary: Path) -> tuple[int, str]:
     folder.mkdir()
     network = Network()
     try:
@@ -173,7 +174,9 @@ async def run(folder: Path, binary: Path | None) -> tuple[int, str]:
 
 def test_a_write_that_was_lost_on_its_way_to_the_leader(tmp_path: Path) -> None:
     async def both() -> tuple[tuple[int, str], tuple[int, str]]:
-        return await asyncio.gather(run(tmp_path / "real", None), run(tmp_path / "ours", ours_binary("etcd")))
+        return await asyncio.gather(
+            run(tmp_path / "real", reference_binary("etcd")), run(tmp_path / "ours", ours_binary("etcd"))
+        )
 
     theirs, ours = asyncio.run(both())
     assert (theirs, ours) == (CONNECTION_LOST, CONNECTION_LOST)

@@ -29,26 +29,27 @@ from etcdkit import (
     value,
     version,
 )
+from tests.harness import EtcdProcess, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY, RunningEtcd, free_port, reference_binary, start_reference_etcd
+from tests.reference import REPOSITORY, reference_binary
 
 
 @pytest.fixture(scope="module", params=["ours", "real"])
-def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
+def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
     binary = ours_binary("etcd") if request.param == "ours" else reference_binary("etcd")
-    with start_reference_etcd(tmp_path_factory.mktemp("client"), binary=binary) as running:
+    with start_etcd(tmp_path_factory.mktemp("client"), binary=binary) as running:
         yield running
 
 
 @pytest.fixture
-def client(server: RunningEtcd, request: pytest.FixtureRequest) -> Iterator[Client]:
+def client(server: EtcdProcess, request: pytest.FixtureRequest) -> Iterator[Client]:
     """A client with a namespace of the test's own."""
     with Client(server.endpoint, namespace=f"{request.node.name}/", timeout=PATIENCE_SECONDS) as made:
         yield made
 
 
-def run(server: RunningEtcd, test: Callable[[AsyncClient], Awaitable[None]]) -> None:
+def run(server: EtcdProcess, test: Callable[[AsyncClient], Awaitable[None]]) -> None:
     """Run a test of the asynchronous client."""
 
     async def scenario() -> None:
@@ -58,7 +59,7 @@ def run(server: RunningEtcd, test: Callable[[AsyncClient], Awaitable[None]]) -> 
     asyncio.run(scenario())
 
 
-def watcher_count(server: RunningEtcd) -> int:
+def watcher_count(server: EtcdProcess) -> int:
     with urllib.request.urlopen(f"{server.client_url}/metrics") as answer:
         lines = answer.read().decode().splitlines()
     return int(next(line.split()[1] for line in lines if line.startswith("etcd_debugging_mvcc_watcher_total")))
@@ -130,7 +131,7 @@ def test_a_watch_tells_what_was_compacted(client: Client) -> None:
         client.get("a", revision=first)
 
 
-def test_watches_that_were_left_end_at_the_server(server: RunningEtcd, client: Client) -> None:
+def test_watches_that_were_left_end_at_the_server(server: EtcdProcess, client: Client) -> None:
     revision = client.put("a", "1")
 
     def leave_by_return() -> bytes:
@@ -161,7 +162,7 @@ def test_watches_that_were_left_end_at_the_server(server: RunningEtcd, client: C
     run(server, leave)
 
 
-def test_threads_share_a_watch(server: RunningEtcd, client: Client) -> None:
+def test_threads_share_a_watch(server: EtcdProcess, client: Client) -> None:
     """One thread makes it, another reads it, and the first one writes meanwhile and closes it."""
     seen: list[str] = []
     with client.watch("a") as changes:
@@ -178,7 +179,7 @@ def test_threads_share_a_watch(server: RunningEtcd, client: Client) -> None:
         threading.Event().wait(0.01)
 
 
-def test_a_closed_client_has_no_watches(server: RunningEtcd) -> None:
+def test_a_closed_client_has_no_watches(server: EtcdProcess) -> None:
     ended: list[EtcdError] = []
     client = Client(server.endpoint, timeout=PATIENCE_SECONDS)
     changes = client.watch("a").__enter__()
@@ -223,7 +224,7 @@ def test_the_holder_is_told_when_its_lease_is_gone(client: Client) -> None:
         assert lease.lost.wait(PATIENCE_SECONDS)
 
 
-def test_a_lock_has_one_holder_at_a_time(server: RunningEtcd, client: Client) -> None:
+def test_a_lock_has_one_holder_at_a_time(server: EtcdProcess, client: Client) -> None:
     tokens: list[int] = []
     holders: list[int] = []
 
@@ -246,7 +247,7 @@ def test_a_lock_has_one_holder_at_a_time(server: RunningEtcd, client: Client) ->
             raise AssertionError("two holders")
 
 
-def test_an_election(server: RunningEtcd) -> None:
+def test_an_election(server: EtcdProcess) -> None:
     async def elect(client: AsyncClient) -> None:
         election = client.election("leader")
         assert await election.leader() is None
@@ -277,7 +278,7 @@ def test_a_mirror_follows(client: Client) -> None:
 # -- one client for all
 
 
-def test_threads_forks_and_loops_share_a_client(server: RunningEtcd, client: Client) -> None:
+def test_threads_forks_and_loops_share_a_client(server: EtcdProcess, client: Client) -> None:
     client.put("a", "1")
     found: list[object] = []
     thread = threading.Thread(target=lambda: found.append(client.get("a")))
@@ -319,7 +320,7 @@ def test_a_forked_process_leaves_the_blocks_of_its_parent_alone(client: Client) 
 # -- operators
 
 
-def test_members_and_maintenance(server: RunningEtcd, client: Client, tmp_path: Path) -> None:
+def test_members_and_maintenance(server: EtcdProcess, client: Client, tmp_path: Path) -> None:
     (member,) = client.cluster.members()
     status = client.maintenance.status(server.endpoint)
     assert status.leader_id == status.member_id == member.id and member.client_urls == (server.client_url,)
@@ -333,7 +334,7 @@ def test_members_and_maintenance(server: RunningEtcd, client: Client, tmp_path: 
     client.cluster.update(member.id, member.peer_urls)
 
 
-def test_users_and_roles(server: RunningEtcd, client: Client) -> None:
+def test_users_and_roles(server: EtcdProcess, client: Client) -> None:
     auth = client.auth
     auth.add_role("reader")
     auth.grant("reader", "READ", prefix="public/")
@@ -373,7 +374,7 @@ def test_errors_name_the_endpoint_and_the_cause() -> None:
 
 
 def test_the_page_about_the_client_runs_as_it_stands(
-    server: RunningEtcd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    server: EtcdProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs" / "develop" / "python.md").read_text(), re.DOTALL)
     assert len(blocks) >= 11

@@ -32,16 +32,10 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.storage.wal import WalContents, WalSnapshot, read_contents
 from etcdkit.transport.http1.fetch import fetch
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd, wait_until_healthy
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import (
-    RunningEtcd,
-    clean_environment,
-    free_port,
-    reference_binary,
-    start_reference_etcd,
-    wait_until_healthy,
-)
+from tests.reference import reference_binary
 from tests.unit.server.bootstrap.test_force_new_cluster import force_recovered
 
 TOKEN: Final = "a-token"
@@ -53,7 +47,7 @@ class Cluster:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.urls = {f"m{number}": (f"http://127.0.0.1:{free_port()}",) for number in (1, 2, 3)}
-        self.members: dict[str, RunningEtcd] = {}
+        self.members: dict[str, EtcdProcess] = {}
 
     @property
     def flag(self) -> str:
@@ -62,8 +56,9 @@ class Cluster:
     def start(self, stack: ExitStack) -> None:
         for name, urls in self.urls.items():
             self.members[name] = stack.enter_context(
-                start_reference_etcd(
+                start_etcd(
                     self.folder,
+                    binary=reference_binary("etcd"),
                     name=name,
                     peer_port=int(urls[0].rpartition(":")[2]),
                     initial_cluster=self.flag,
@@ -246,8 +241,9 @@ def test_a_place_in_the_cluster_is_found(cluster: Cluster, tmp_path: Path) -> No
 
     ours = asyncio.run(join(members, "m4", silent_logger()))
     flag = f"{cluster.flag},m4={free}"
-    with start_reference_etcd(
+    with start_etcd(
         tmp_path,
+        binary=reference_binary("etcd"),
         name="m4",
         peer_port=int(free.rpartition(":")[2]),
         initial_cluster=flag,
@@ -356,7 +352,9 @@ def test_what_is_forced_is_what_a_real_member_forces(stopped: Cluster, tmp_path:
     shutil.copytree(source, tmp_path / "real")
     shutil.copytree(source, tmp_path / "ours")
 
-    with start_reference_etcd(tmp_path, name="m1", data_dir=tmp_path / "real", flags=("--force-new-cluster",)):
+    with start_etcd(
+        tmp_path, binary=reference_binary("etcd"), name="m1", data_dir=tmp_path / "real", flags=("--force-new-cluster",)
+    ):
         theirs = read_wal(tmp_path / "real")
     member = tmp_path / "ours" / "member"
     folders = DataDir(member.parent, member / "wal")
@@ -369,7 +367,7 @@ def test_what_is_forced_is_what_a_real_member_forces(stopped: Cluster, tmp_path:
     assert [entry.encode() for entry in ours.entries] == [entry.encode() for entry in theirs.entries[: count + 2]]
     assert ours.is_alone and ours.hard_state.commit == count + 2
     # And a real one takes it from there, without being forced.
-    with start_reference_etcd(tmp_path, name="m1", data_dir=tmp_path / "ours") as real:
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="m1", data_dir=tmp_path / "ours") as real:
         ctl = [str(reference_binary("etcdctl")), f"--endpoints={real.endpoint}"]
         listed = subprocess.run(
             [*ctl, "member", "list"], env=clean_environment(), check=True, capture_output=True, text=True
@@ -380,7 +378,7 @@ def test_what_is_forced_is_what_a_real_member_forces(stopped: Cluster, tmp_path:
 # -- with members of ours that live
 
 
-def ctl(member: RunningEtcd, *arguments: str) -> str:
+def ctl(member: EtcdProcess, *arguments: str) -> str:
     command = [str(reference_binary("etcdctl")), f"--endpoints={member.endpoint}", *arguments]
     done = subprocess.run(command, env=clean_environment(), capture_output=True, text=True, check=True)
     return done.stdout
@@ -390,11 +388,11 @@ def test_ours_joins_a_real_cluster_and_goes_on_alone_when_it_is_forced(tmp_path:
     ours_port = free_port()
     ours_url = f"http://127.0.0.1:{ours_port}"
     with ExitStack() as stack:
-        real = stack.enter_context(start_reference_etcd(tmp_path, name="real"))
+        real = stack.enter_context(start_etcd(tmp_path, binary=reference_binary("etcd"), name="real"))
         ctl(real, "put", "a", "1")
         ctl(real, "member", "add", "ours", f"--peer-urls={ours_url}")
         ours = stack.enter_context(
-            start_reference_etcd(
+            start_etcd(
                 tmp_path,
                 name="ours",
                 peer_port=ours_port,
@@ -411,13 +409,11 @@ def test_ours_joins_a_real_cluster_and_goes_on_alone_when_it_is_forced(tmp_path:
         real.kill()
         ours.kill()
 
-    with start_reference_etcd(
-        tmp_path, name="ours", flags=("--force-new-cluster",), binary=ours_binary("etcd")
-    ) as forced:
+    with start_etcd(tmp_path, name="ours", flags=("--force-new-cluster",), binary=ours_binary("etcd")) as forced:
         assert ctl(forced, "get", "", "--prefix") == "a\n1\nb\n2\n"
         ctl(forced, "put", "c", "3")
         assert len(ctl(forced, "member", "list").splitlines()) == 1
-    with start_reference_etcd(tmp_path, name="ours", binary=ours_binary("etcd")) as again:
+    with start_etcd(tmp_path, name="ours", binary=ours_binary("etcd")) as again:
         assert ctl(again, "get", "c") == "c\n3\n"
 
 
@@ -430,7 +426,7 @@ def test_two_of_ours_discover_each_other_and_are_a_cluster(cluster: Cluster, tmp
     else:
         ctl(service, "put", "/_etcd/registry/program/_config/size", "2")
         flags = ["--discovery-token=program", f"--discovery-endpoints={service.endpoint}"]
-    start = partial(start_reference_etcd, binary=ours_binary("etcd"), initial_cluster="", flags=flags, wait=False)
+    start = partial(start_etcd, binary=ours_binary("etcd"), initial_cluster="", flags=flags, wait=False)
     with start(tmp_path, name="a") as first, start(tmp_path, name="b") as second:
         members = first, second
         for running in members:

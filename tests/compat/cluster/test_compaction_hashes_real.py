@@ -7,8 +7,8 @@ import pytest
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest
 from tests.clients.machine import go_etcd
+from tests.harness import start_etcd
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import start_reference_etcd
 from tests.unit.state.mvcc.store_on_disk import finish_compaction, open_store
 
 
@@ -16,7 +16,7 @@ from tests.unit.state.mvcc.store_on_disk import finish_compaction, open_store
 def test_histories_in_which_often_no_key_is_left(tmp_path, version):
     rng = random.Random(1)
     with (
-        start_reference_etcd(tmp_path, binary=go_etcd(version) / "etcd") as etcd,
+        start_etcd(tmp_path, binary=go_etcd(version) / "etcd") as etcd,
         RpcClient([etcd.endpoint], command_timeout=PATIENCE_SECONDS) as client,
         open_store(tmp_path / "ours", are_compactions_hashed=True) as store,
     ):

@@ -18,10 +18,10 @@ from etcdkit.raft.constants import MSG_PROP
 from etcdkit.state.request.proposal import PUT, InternalEncoder
 from tests.clients.machine import go_etcd
 from tests.e2e.slow_disk import changing_disk, set_sync_ms
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import reference_binary
-from tests.reference_cluster import start_reference_cluster
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 WRITERS = 8
@@ -61,7 +61,7 @@ def metric(member, name):
 def test_upstream_takes_a_bound_proposal_only_while_it_leads_that_term(tmp_path, version):
     binaries = [go_etcd(version) / "etcd", ours_binary("etcd"), ours_binary("etcd")]
     own_flags = [[], *[[f"--behave-as={version[:3]}"]] * 2]
-    with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags) as cluster:
         upstream, first, second = cluster.members
         sender = status(cluster, first).header.member_id
         for event in ("step-down", "restart"):
@@ -93,7 +93,7 @@ def test_upstream_takes_a_bound_proposal_only_while_it_leads_that_term(tmp_path,
 
 
 def test_only_requests_whose_clients_wait_are_retried(tmp_path):
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, steady=True) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, steady=True) as cluster:
         leader = cluster.leader()
         follower, other = [member for member in cluster.members if member is not leader]
         cluster.ctl("put", "first", "", at=follower)
@@ -127,7 +127,7 @@ def test_only_requests_whose_clients_wait_are_retried(tmp_path):
 
 def test_logins_locks_and_leases_outlive_a_leader_that_hangs(tmp_path):
     binaries = [ours_binary("etcd")] * 3
-    with start_reference_cluster(tmp_path, 3, binaries=binaries, tls=True, password="secret") as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=binaries, tls=True, password="secret") as cluster:
         leader = cluster.leader()
         follower = next(member for member in cluster.members if member is not leader)
         with cluster.client(follower) as client, ThreadPoolExecutor() as pool:
@@ -144,7 +144,7 @@ def test_an_upstream_leader_keeps_its_election_timeout(tmp_path, fault):
     """It could be alive behind a stopped proxy, and renew leases."""
     binaries = [reference_binary("etcd"), ours_binary("etcd"), ours_binary("etcd")]
     own_flags = [["--strict-reconfig-check=false"]] * 3
-    with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags) as cluster:
         upstream, first, second = cluster.members
         led = make_leader(cluster, upstream)
         if fault == "killed":
@@ -161,7 +161,7 @@ def test_an_upstream_leader_keeps_its_election_timeout(tmp_path, fault):
 
 def test_a_slow_sync_is_logged(tmp_path):
     disk = changing_disk(tmp_path)
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], environment=disk) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], environment=disk) as cluster:
         (member,) = cluster.members
         set_sync_ms(tmp_path, member.running.process.pid, 1100)
         with cluster.client() as client:
@@ -176,7 +176,7 @@ def test_a_slow_sync_is_logged(tmp_path):
 
 def test_a_lease_outlasts_slow_snapshots_beside_slow_followers(tmp_path):
     binaries, own_flags, disk = [ours_binary("etcd")] * 3, [["--snapshot-count=1"], [], []], changing_disk(tmp_path)
-    with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags, environment=disk) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags, environment=disk) as cluster:
         leader, follower, _ = cluster.members
         make_leader(cluster, leader)
         with cluster.client(follower) as writer, Client(follower.endpoint, timeout=PATIENCE_SECONDS) as client:
@@ -202,7 +202,7 @@ def test_a_lease_outlasts_slow_snapshots_beside_slow_followers(tmp_path):
 def test_a_leader_with_slow_snapshots_hands_over_to_faster_disks(tmp_path, leader_sync_ms, follower_sync_ms):
     """Beside followers that are slow, too, the log must stand still for longer than an election timeout."""
     binaries, own_flags, disk = [ours_binary("etcd")] * 3, [["--snapshot-count=1"], [], []], changing_disk(tmp_path)
-    with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags, environment=disk) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags, environment=disk) as cluster:
         leader, follower, _ = cluster.members
         make_leader(cluster, leader)
 

@@ -10,10 +10,10 @@ import pytest
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as pb
 from tests.clients.machine import go_etcd, released_etcd
+from tests.harness import read_page
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import read_page
-from tests.reference_cluster import start_reference_cluster
 
 LEADERS = {
     "ours": lambda: ours_binary("etcd"),
@@ -27,7 +27,7 @@ TTLS = {1: 1000, 2: 0, 2**63 - 1: 2000, -5: 0}
 @pytest.mark.parametrize("kind", LEADERS)
 def test_each_keep_alive_reaches_the_leader_and_gets_its_own_answer(tmp_path, kind):
     binaries = [LEADERS[kind](), ours_binary("etcd")]
-    with start_reference_cluster(tmp_path, 2, binaries=binaries, tls=True, steady=True) as cluster:
+    with start_etcd_cluster(tmp_path, 2, binaries=binaries, tls=True, steady=True) as cluster:
         leader, follower = cluster.members
         if cluster.leader() is follower:
             with cluster.client(follower) as client:

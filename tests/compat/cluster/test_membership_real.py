@@ -15,8 +15,9 @@ from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.reader import read_contents
 from tests.clients.machine import go_etcd
 from tests.compat.both import Client, run_on_both
+from tests.harness import EtcdProcess
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, reference_binary
+from tests.reference import reference_binary
 
 # Nobody listens there; ids of members that are added have the time in them, so they are named by these.
 LEARNER, OTHER, THIRD = "http://127.0.0.1:4", "http://127.0.0.1:5", "http://127.0.0.1:6"
@@ -79,7 +80,7 @@ def told(response: Any, names: dict[int, str]) -> list[object]:
     return [header.cluster_id, header.member_id, header.revision, header.raft_term, members]
 
 
-def read_buckets(server: RunningEtcd, folder: Path, names: dict[int, str]) -> list[tuple[str, str, str]]:
+def read_buckets(server: EtcdProcess, folder: Path, names: dict[int, str]) -> list[tuple[str, str, str]]:
     """What a snapshot holds of the membership, with names for the ids that have the time in them."""
     path = folder / "membership.db"
     command = [str(reference_binary("etcdctl")), "--endpoints", server.endpoint, "snapshot", "save", str(path)]
@@ -104,7 +105,7 @@ def _rename(text: str, names: dict[int, str]) -> str:
     return text
 
 
-def refuse_everything(server: RunningEtcd) -> list[tuple[int, str]]:
+def refuse_everything(server: EtcdProcess) -> list[tuple[int, str]]:
     with Client(server.endpoint) as client:
         me = own_id(client)
         removed = add(client, THIRD).member.ID
@@ -157,7 +158,7 @@ def test_every_refusal(tmp_path: Path) -> None:
 
 
 def test_a_learner_comes_and_goes(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[object]:
+    def script(server: EtcdProcess) -> list[object]:
         with Client(server.endpoint) as client:
             me = own_id(client)
             names = {me: "me"}
@@ -185,7 +186,7 @@ def _conf_changes(folder: Path, names: dict[int, str]) -> list[tuple[int, bool, 
 
 
 def test_the_log_carries_the_same_changes(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> tuple[list[tuple[int, bool, str]], list[str]]:
+    def script(server: EtcdProcess) -> tuple[list[tuple[int, bool, str]], list[str]]:
         with Client(server.endpoint) as client:
             me = own_id(client)
             learner = add(client, OTHER, LEARNER).member.ID
@@ -234,7 +235,7 @@ def _said(path: Path, names: dict[int, str]) -> list[str]:
 def test_a_member_list_over_http(tmp_path: Path) -> None:
     """What a joining member asks its peers for."""
 
-    def script(server: RunningEtcd) -> list[Any]:
+    def script(server: EtcdProcess) -> list[Any]:
         with Client(server.endpoint) as client:
             learner = add(client, LEARNER).member.ID
         with urllib.request.urlopen(f"{server.peer_url}/members", timeout=PATIENCE_SECONDS) as response:

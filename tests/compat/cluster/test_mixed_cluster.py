@@ -36,9 +36,10 @@ from tests.compat.mixed import (
 )
 from tests.compat.operations import Operation, generate
 from tests.compat.transcript import Reply, send
+from tests.harness import start_etcd
+from tests.harness_cluster import RunningCluster
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import start_reference_etcd
-from tests.reference_cluster import RunningCluster
+from tests.reference import reference_binary
 
 # Parts of a run: in each another member leads. Two clusters of three: 2,016 operations.
 PARTS: Final = 3
@@ -168,7 +169,7 @@ def _operation(path: bytes, request: Any) -> Operation:
 
 def _play_alone(folder: Path, seed: int) -> list[tuple[Operation, Reply]]:
     folder.mkdir()
-    with start_reference_etcd(folder) as server:
+    with start_etcd(folder, binary=reference_binary("etcd")) as server:
         fixture = Fixture([server.endpoint], seed)
         fixture.run(lambda part: None, fixture.put_down_alarms)
     return fixture.replies

@@ -18,8 +18,8 @@ from tests.compat.encodings import encode_oddly, field
 from tests.compat.mixed import OURS, binary_of, wait_agreed
 from tests.compat.operations import generate
 from tests.compat.transcript import record
-from tests.reference import start_reference_etcd
-from tests.reference_cluster import start_reference_cluster
+from tests.harness import start_etcd
+from tests.harness_cluster import start_etcd_cluster
 
 OPERATIONS = 700
 PROPOSED = {
@@ -37,7 +37,7 @@ def start_pair(folder, version):
     """Give our member, and an upstream member of that version."""
     binaries = [binary_of(OURS), go_etcd(version) / "etcd"]
     own_flags = [[f"--behave-as={version[:3]}"], []]
-    with start_reference_cluster(folder, 2, binaries=binaries, own_flags=own_flags, steady=True) as cluster:
+    with start_etcd_cluster(folder, 2, binaries=binaries, own_flags=own_flags, steady=True) as cluster:
         yield cluster.members
 
 
@@ -72,7 +72,7 @@ def test_random_requests_mean_the_same_to_all_members(tmp_path, version, seed):
     operations = list(odd_operations(seed))
     for name in ("alone", "pair"):
         (tmp_path / name).mkdir()
-    with start_reference_etcd(tmp_path / "alone", binary=go_etcd(version) / "etcd") as alone:
+    with start_etcd(tmp_path / "alone", binary=go_etcd(version) / "etcd") as alone:
         expected = record_without_ids(alone.endpoint, operations)
 
     actual = []
@@ -162,7 +162,7 @@ def test_text_that_would_end_a_member_of_3_7_is_refused(tmp_path):
 
 def test_a_cluster_without_upstream_members_accepts_such_text(tmp_path):
     binaries, flags = [binary_of(OURS)] * 2, ["--behave-as=3.7"]
-    with start_reference_cluster(tmp_path, 2, binaries=binaries, flags=flags, steady=True) as cluster:
+    with start_etcd_cluster(tmp_path, 2, binaries=binaries, flags=flags, steady=True) as cluster:
         for member, name in zip(cluster.members, (b"\xfe", b"\xff"), strict=True):
             with Client(member.endpoint) as client:
                 assert client.status("Auth/RoleAdd", field(1, name)) == (0, "")

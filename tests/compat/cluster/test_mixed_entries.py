@@ -22,15 +22,15 @@ from tests.compat.mixed import (
     wait_agreed,
 )
 from tests.compat.storage.test_log_of_a_real_etcd import NESTED_MAX, REQUESTS, STRANGE, nested_put
+from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
 
 # Without the check a change of membership need not wait for five seconds of quiet connections.
 FLAGS = ("--strict-reconfig-check=false",)
 DEPTHS = (1, 2, 49, 50, 51, 98, 99, 100, 101, NESTED_MAX - 1, NESTED_MAX)
 
 
-def whole_hash(member: ClusterMember) -> int:
+def whole_hash(member: HarnessMember) -> int:
     """CRC of all buckets: users, roles, members, leases, alarms."""
     with BlockingChannel(member.endpoint) as channel:
         answer = channel.unary(b"/etcdserverpb.Maintenance/Hash", b"", timeout=PATIENCE_SECONDS)
@@ -54,7 +54,7 @@ def test_entries_that_only_go_writes(tmp_path: Path, leads: str) -> None:
     """All are sent to a real member: it writes them itself, or forwards what it made of them to a leader of ours."""
     rng = random.Random(4)
     binaries = {REAL: go_etcd("3.5.36") / "etcd", OURS: binary_of(OURS)}  # Hash of 3.5.1 lacks the client URLs
-    with start_reference_cluster(
+    with start_etcd_cluster(
         tmp_path, 3, binaries=[binaries[kind] for kind in (REAL, OURS, REAL)], flags=FLAGS
     ) as cluster:
         real, ours, _ = cluster.members
@@ -106,7 +106,7 @@ def test_what_only_go_cannot_parse_does_not_enter_the_log(tmp_path: Path) -> Non
         ("Auth/UserAdd", key + key_as_number + field(2, b"secret")),
     ]
     binaries = [binary_of(OURS), go_etcd("3.5.36") / "etcd"]
-    with start_reference_cluster(tmp_path, 2, binaries=binaries, flags=["--bcrypt-cost=4"], steady=True) as cluster:
+    with start_etcd_cluster(tmp_path, 2, binaries=binaries, flags=["--bcrypt-cost=4"], steady=True) as cluster:
         ours, real = cluster.members
         with Client(ours.endpoint) as client, Client(real.endpoint) as witness:
             for method, request in requests:

@@ -22,9 +22,9 @@ from etcdkit.client.rpc.request import watch_request
 from etcdkit.sim.linearizability import check_history
 from tests.compat.mixed import OURS, REAL, binary_of, promote, remove_member, start_mixed_cluster, wait_agreed
 from tests.e2e.clusters.clients import PREFIX, Clients
+from tests.harness_cluster import RunningCluster
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_async_client
-from tests.reference_cluster import RunningCluster
 
 CLIENTS_PER_MEMBER: Final = 2
 # Between two replacements: that a cluster of both kinds is at work, too.

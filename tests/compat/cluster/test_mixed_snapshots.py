@@ -21,9 +21,9 @@ from tests.compat.mixed import (
     wait_agreed,
     wait_read,
 )
+from tests.harness_cluster import HarnessMember, RunningCluster
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
-from tests.reference_cluster import ClusterMember, RunningCluster
 
 SNAPSHOT_COUNT: Final = 100
 CATCH_UP_ENTRIES: Final = 5000
@@ -34,7 +34,7 @@ TTL_SECONDS: Final = 2
 RECEIVED: Final = '"msg":"received and saved database snapshot"'
 
 
-def _catch_up(cluster: RunningCluster, leader: ClusterMember, away: ClusterMember) -> None:
+def _catch_up(cluster: RunningCluster, leader: HarnessMember, away: HarnessMember) -> None:
     """Have `away` miss more than any log keeps, while `leader` leads."""
     away.stop()
     rest = [member for member in cluster.members if member is not away]
@@ -50,7 +50,7 @@ def _catch_up(cluster: RunningCluster, leader: ClusterMember, away: ClusterMembe
     wait_agreed(cluster.members)
 
 
-def move_leader_among(cluster: RunningCluster, members: list[ClusterMember], leader: ClusterMember) -> None:
+def move_leader_among(cluster: RunningCluster, members: list[HarnessMember], leader: HarnessMember) -> None:
     """As `move_leader`, while others are away."""
     everybody = cluster.members
     cluster.members = members
@@ -60,7 +60,7 @@ def move_leader_among(cluster: RunningCluster, members: list[ClusterMember], lea
         cluster.members = everybody
 
 
-def _snapshots_received(member: ClusterMember) -> int:
+def _snapshots_received(member: HarnessMember) -> int:
     """Count by the log: both kinds have the same words for it."""
     return member.log_path.read_text(errors="replace").count(RECEIVED)
 
@@ -88,7 +88,7 @@ def test_each_kind_catches_up_by_a_snapshot_of_the_other(tmp_path: Path) -> None
 # -- v2
 
 
-def _ask_v2(member: ClusterMember, method: str, path: str, **form: object) -> Any:
+def _ask_v2(member: HarnessMember, method: str, path: str, **form: object) -> Any:
     """Make a request of the v2 API; return status and JSON."""
     data = urllib.parse.urlencode(form).encode() if form else None
     request = urllib.request.Request(f"{member.client_url}/v2/keys/{path}", data=data, method=method)
@@ -104,7 +104,7 @@ def _no_redirect() -> urllib.request.OpenerDirector:
     return urllib.request.build_opener(Lenient)
 
 
-def _tree(member: ClusterMember) -> Mapping[str, Any]:
+def _tree(member: HarnessMember) -> Mapping[str, Any]:
     """All v2 keys of a member, as it has them."""
     answer = _ask_v2(member, "GET", "?recursive=true&sorted=true")
     assert "node" in answer, answer
@@ -119,7 +119,7 @@ def _without_ttl(node: Any) -> Any:
     return [_without_ttl(value) for value in node] if isinstance(node, list) else node
 
 
-def _write_v2(member: ClusterMember) -> None:
+def _write_v2(member: HarnessMember) -> None:
     _ask_v2(member, "PUT", "a/b", value="1")
     _ask_v2(member, "PUT", "a/b", value="2", prevValue="1")
     _ask_v2(member, "PUT", "a/b", value="3", prevValue="wrong")

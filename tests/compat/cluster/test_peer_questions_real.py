@@ -38,10 +38,11 @@ from etcdkit.server.membership.peer_requests import PeerHashes, PeerVersions, Pr
 from etcdkit.state.members import Member
 from etcdkit.transport.http1.fetch import fetch
 from tests.compat.both import Client, run_on_both
+from tests.harness import EtcdProcess, free_port, start_etcd, wait_until_healthy
+from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, free_port, start_reference_etcd, wait_until_healthy
-from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 Seen = TypeVar("Seen")
 
@@ -118,7 +119,7 @@ HASHES: Final = (b'{"revision":7}', b'{"revision":-4}', b"{}", b"null", b'{"Revi
 
 
 def test_the_same_requests_get_the_same_answers(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[tuple[str, str, bytes, Reply]]:
+    def script(server: EtcdProcess) -> list[tuple[str, str, bytes, Reply]]:
         with Client(server.endpoint) as client:
             write_history(client)
         return [(*request, ask(server.peer_url, *request)) for request in REQUESTS]
@@ -131,7 +132,7 @@ def test_the_same_requests_get_the_same_answers(tmp_path: Path) -> None:
 
 
 def test_the_same_histories_have_the_same_hashes(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[tuple[int, int, int]]:
+    def script(server: EtcdProcess) -> list[tuple[int, int, int]]:
         with Client(server.endpoint) as client:
             write_history(client)
         seen = []
@@ -148,7 +149,7 @@ def test_the_same_histories_have_the_same_hashes(tmp_path: Path) -> None:
 
 
 def test_a_promotion_of_a_member_with_a_vote(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> Reply:
+    def script(server: EtcdProcess) -> Reply:
         (member,) = json.loads(ask(server.peer_url, "GET", "/members").body)
         return ask(server.peer_url, "POST", f"/members/promote/{member['id']}")
 
@@ -161,7 +162,7 @@ def test_a_promotion_of_a_member_with_a_vote(tmp_path: Path) -> None:
 def test_what_a_lease_has_left(tmp_path: Path) -> None:
     """But for the time that passed."""
 
-    def script(server: RunningEtcd) -> tuple[Reply, pb.LeaseTimeToLiveResponse]:
+    def script(server: EtcdProcess) -> tuple[Reply, pb.LeaseTimeToLiveResponse]:
         with Client(server.endpoint) as client:
             write_history(client)
         reply = ask(server.peer_url, "POST", "/leases/internal", DESCRIBE)
@@ -207,7 +208,9 @@ class ClusterMembership:
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster]:
     """Three members that hold the history of `write_history`."""
-    with start_reference_cluster(tmp_path_factory.mktemp("cluster"), 3, steady=True) as running:
+    with start_etcd_cluster(
+        tmp_path_factory.mktemp("cluster"), 3, binaries=[reference_binary("etcd")] * 3, steady=True
+    ) as running:
         with Client(running.members[0].endpoint) as client:
             write_history(client)
         yield running
@@ -222,7 +225,7 @@ def forwarding(*urls: str, timeout_seconds: float = PATIENCE_SECONDS) -> LeaseFo
     return LeaseForwarding(View(*urls), fetch, clock=clock, timeout_seconds=timeout_seconds)
 
 
-def other_than(cluster: RunningCluster, leader: ClusterMember) -> ClusterMember:
+def other_than(cluster: RunningCluster, leader: HarnessMember) -> HarnessMember:
     return next(member for member in cluster.members if member is not leader)
 
 
@@ -272,7 +275,7 @@ def test_versions_of_a_real_cluster(cluster: RunningCluster) -> None:
 
 
 def test_real_members_and_ours_hash_the_same_history_alike(cluster: RunningCluster, tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as ours, Client(ours.endpoint) as client:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as ours, Client(ours.endpoint) as client:
         write_history(client)
         record = json.loads(ask(ours.peer_url, "GET", "/members/hashkv", b"{}").body)
     cluster_id = json.loads(cluster.ctl("member", "list", "-w", "json"))["header"]["cluster_id"]
@@ -296,9 +299,9 @@ def test_real_members_and_ours_hash_the_same_history_alike(cluster: RunningClust
 
 
 def test_a_real_leader_refuses_promotions(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 3, steady=True) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[reference_binary("etcd")] * 3, steady=True) as cluster:
         ids, leader = cluster.member_ids(), cluster.leader()
-        cluster.add_member(learner=True, start=False)
+        cluster.add_member(learner=True, start=False, binary=reference_binary("etcd"))
         listed = [line.split(", ") for line in cluster.ctl("member", "list").splitlines()]
         learner = next(int(row[0], 16) for row in listed if row[5] == "true")
 
@@ -386,7 +389,7 @@ class Recorder:
 
 
 @contextmanager
-def recorded_cluster(folder: Path) -> Iterator[tuple[list[RunningEtcd], list[Recorder]]]:
+def recorded_cluster(folder: Path) -> Iterator[tuple[list[EtcdProcess], list[Recorder]]]:
     """Three real members that know each other by the addresses of recorders."""
     with ExitStack() as stack:
         ports = [free_port() for _ in range(3)]
@@ -396,8 +399,9 @@ def recorded_cluster(folder: Path) -> Iterator[tuple[list[RunningEtcd], list[Rec
         names = ",".join(f"m{at}=http://127.0.0.1:{recorder.port}" for at, recorder in enumerate(recorders))
         members = [
             stack.enter_context(
-                start_reference_etcd(
+                start_etcd(
                     folder,
+                    binary=reference_binary("etcd"),
                     name=f"m{at}",
                     peer_port=recorder.port,
                     initial_cluster=names,
@@ -448,7 +452,7 @@ def test_what_a_real_follower_asks_ours_understands(tmp_path: Path) -> None:
         questions = [one for recorder in recorders for one in recorder.requests(b"/leases/internal")]
     assert (len(renewals), len(questions)) == (4, 2), "two followers asked for each"
 
-    with start_reference_etcd(tmp_path / "ours", binary=ours_binary("etcd")) as ours, Client(ours.endpoint) as client:
+    with start_etcd(tmp_path / "ours", binary=ours_binary("etcd")) as ours, Client(ours.endpoint) as client:
         write_history(client)
         renewed = [replay(ours.peer_url, request) for request in renewals]
         described = [replay(ours.peer_url, request) for request in questions]
@@ -472,8 +476,8 @@ KINDS: Final = {"ours": (1, 1, 1), "mixed": (0, 1, 0), "mostly ours": (1, 0, 1)}
 
 @pytest.mark.parametrize("kinds", KINDS.values(), ids=KINDS)
 def test_leases_are_kept_alive_through_every_member_whoever_leads(tmp_path: Path, kinds: tuple[int, ...]) -> None:
-    binaries = [ours_binary("etcd") if is_ours else None for is_ours in kinds]
-    with start_reference_cluster(tmp_path, 3, binaries=binaries, steady=True) as cluster, ExitStack() as stack:
+    binaries = [ours_binary("etcd") if is_ours else reference_binary("etcd") for is_ours in kinds]
+    with start_etcd_cluster(tmp_path, 3, binaries=binaries, steady=True) as cluster, ExitStack() as stack:
         clients = [stack.enter_context(Client(member.endpoint)) for member in cluster.members]
         write_history(clients[0])
         ids = cluster.member_ids()

@@ -24,8 +24,9 @@ from etcdkit.raft.constants import (
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.transport.peer import Timeouts
 from tests.exports import BytesDatabase
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.patience import PATIENCE_SECONDS, until
-from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 from tests.unit.transport.peer.members import Member, Recorder, ask, is_attached, request, run
 
 QUICK_ETCD: Final = ("--heartbeat-interval=50", "--election-timeout=500")
@@ -33,7 +34,7 @@ QUICK_ETCD: Final = ("--heartbeat-interval=50", "--election-timeout=500")
 STEADY_ETCD: Final = ("--heartbeat-interval=50", "--election-timeout=4000")
 
 
-def etcdctl(real: RunningEtcd, *arguments: str) -> str:
+def etcdctl(real: EtcdProcess, *arguments: str) -> str:
     done = subprocess.run(
         [str(reference_binary("etcdctl")), f"--endpoints={real.endpoint}", *arguments],
         env=clean_environment({"ETCDCTL_API": "3"}),
@@ -46,7 +47,7 @@ def etcdctl(real: RunningEtcd, *arguments: str) -> str:
     return done.stdout
 
 
-async def etcdctl_beside(real: RunningEtcd, *arguments: str) -> str:
+async def etcdctl_beside(real: EtcdProcess, *arguments: str) -> str:
     """The same while our loop turns: the cluster needs us."""
     return await asyncio.to_thread(etcdctl, real, *arguments)
 
@@ -92,7 +93,7 @@ class Follower(Recorder):
         return True
 
 
-async def join(real: RunningEtcd, tmp_path: Path) -> tuple[Member, Follower, int]:
+async def join(real: EtcdProcess, tmp_path: Path) -> tuple[Member, Follower, int]:
     """Add a learner whose peer URL is ours; return it, what is behind it, and the real member's id."""
     port = free_port()
     added = await etcdctl_beside(real, "member", "add", "ours", "--learner", f"--peer-urls=http://127.0.0.1:{port}")
@@ -118,7 +119,7 @@ def test_a_go_leader_streams_to_us_and_believes_our_answers(tmp_path: Path) -> N
     """After the promotion the quorum is two: a put is answered only if our acknowledgement arrived."""
 
     async def body() -> None:
-        with start_reference_etcd(tmp_path, flags=STEADY_ETCD) as real:
+        with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=STEADY_ETCD) as real:
             ours, follower, real_id = await join(real, tmp_path)
             await until(lambda: follower.last_index > 0 and MSG_HEARTBEAT in follower.types())
             assert ours.network.is_active(real_id)
@@ -142,7 +143,7 @@ def test_the_frames_of_a_go_leader_are_of_each_kind(tmp_path: Path) -> None:
     """Entries that follow each other come without a message around them: the metrics tell that both forms were read."""
 
     async def body() -> None:
-        with start_reference_etcd(tmp_path, flags=QUICK_ETCD) as real:
+        with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=QUICK_ETCD) as real:
             ours, follower, _ = await join(real, tmp_path)
             await until(lambda: follower.last_index > 0)
             before = follower.last_index
@@ -159,7 +160,7 @@ def test_the_frames_of_a_go_leader_are_of_each_kind(tmp_path: Path) -> None:
 
 def test_a_go_leader_that_lost_us_finds_us_again(tmp_path: Path) -> None:
     async def body() -> None:
-        with start_reference_etcd(tmp_path, flags=QUICK_ETCD) as real:
+        with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=QUICK_ETCD) as real:
             ours, follower, real_id = await join(real, tmp_path)
             await until(lambda: follower.last_index > 0)
             await ours.stop()
@@ -183,12 +184,14 @@ def test_a_go_leader_that_lost_us_finds_us_again(tmp_path: Path) -> None:
 def test_a_go_leaders_snapshot_arrives_as_a_database(tmp_path: Path) -> None:
     async def body() -> None:
         flags = (*QUICK_ETCD, "--snapshot-count=10")
-        with start_reference_etcd(tmp_path, flags=flags) as real:
+        with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=flags) as real:
             for number in range(40):
                 etcdctl(real, "put", f"key{number:02}", "x" * 40_000)
         # It keeps 5,000 entries in memory for those who are behind, but not over a restart.
         ports = [int(url.rpartition(":")[2]) for url in (real.client_url, real.peer_url)]
-        again = start_reference_etcd(tmp_path, flags=flags, client_port=ports[0], peer_port=ports[1])
+        again = start_etcd(
+            tmp_path, binary=reference_binary("etcd"), flags=flags, client_port=ports[0], peer_port=ports[1]
+        )
         with again as real:
             ours, follower, _ = await join(real, tmp_path)
             await until(lambda: follower.snapshots)
@@ -213,7 +216,7 @@ def test_our_snapshot_is_kept_by_a_go_member(tmp_path: Path) -> None:
     """Of an old term, so that its raft leaves it alone: the transport alone is asked."""
 
     async def body() -> None:
-        with start_reference_etcd(tmp_path, flags=QUICK_ETCD) as real:
+        with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=QUICK_ETCD) as real:
             ours, _, real_id = await join(real, tmp_path)
             database = b"database" * 500_000
             done: list[bool] = []
@@ -230,7 +233,7 @@ def test_our_snapshot_is_kept_by_a_go_member(tmp_path: Path) -> None:
 
 def test_a_removed_member_is_told_by_a_go_member(tmp_path: Path) -> None:
     async def body() -> None:
-        with start_reference_etcd(tmp_path, flags=QUICK_ETCD) as real:
+        with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=QUICK_ETCD) as real:
             ours, follower, _ = await join(real, tmp_path)
             await etcdctl_beside(real, "member", "remove", f"{ours.member_id:x}")
             await until(lambda: follower.removed_here)
@@ -265,7 +268,7 @@ REQUESTS: Final[list[tuple[str, str, dict[str, Any], bytes]]] = [
 
 def test_requests_are_answered_as_etcd_answers_them(tmp_path: Path) -> None:
     async def body() -> None:
-        with start_reference_etcd(tmp_path, flags=QUICK_ETCD) as real:
+        with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=QUICK_ETCD) as real:
             status = json.loads(etcdctl(real, "endpoint", "status", "-w", "json"))[0]["Status"]["header"]
             ours = await Member(tmp_path / "ours", status["member_id"], cluster_id=status["cluster_id"]).start()
             own = {CLUSTER_HEADER: f"{status['cluster_id']:x}"}

@@ -13,28 +13,22 @@ import pytest
 
 from tests.clients.machine import need
 from tests.compat.v2.test_v2_keys_real import find_etcd34
+from tests.harness import EtcdProcess, clean_environment, start_etcd, wait_until_healthy
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import (
-    REPOSITORY,
-    RunningEtcd,
-    clean_environment,
-    reference_binary,
-    start_reference_etcd,
-    wait_until_healthy,
-)
+from tests.reference import REPOSITORY, reference_binary
 
 SERVICE: Final = "http://10.0.0.9:2379"
 NAMES: Final = ("m1", "m2", "m3")
 
 
 @pytest.fixture(scope="module")
-def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    with start_reference_etcd(tmp_path_factory.mktemp("service"), binary=ours_binary("etcd")) as running:
+def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
+    with start_etcd(tmp_path_factory.mktemp("service"), binary=ours_binary("etcd")) as running:
         yield running
 
 
-def make_token(service: RunningEtcd, chapter: str) -> tuple[list[str], str]:
+def make_token(service: EtcdProcess, chapter: str) -> tuple[list[str], str]:
     """Follow a chapter of the page; return the flags for members, and the command that shows who has registered."""
     page = (REPOSITORY / "docs/deploy/discovery.md").read_text().replace(SERVICE, service.client_url)
     make, start, look = re.findall(r"```sh\n(.*?)```", page.split(f"\n## {chapter}\n")[1], re.DOTALL)[:3]
@@ -53,15 +47,15 @@ def run(script: str) -> str:
     return done.stdout
 
 
-def start_member(folder: Path, name: str, binary: Path, flags: list[str]) -> RunningEtcd:
-    return start_reference_etcd(folder, name=name, binary=binary, initial_cluster="", flags=flags, wait=False)
+def start_member(folder: Path, name: str, binary: Path, flags: list[str]) -> EtcdProcess:
+    return start_etcd(folder, name=name, binary=binary, initial_cluster="", flags=flags, wait=False)
 
 
 @pytest.mark.parametrize(
     ("chapter", "whose"),
     [("v2 discovery", "real 3.4"), ("v2 discovery", "ours"), ("v3 discovery", "ours")],
 )
-def test_three_members_found_a_cluster(service: RunningEtcd, tmp_path: Path, chapter: str, whose: str) -> None:
+def test_three_members_found_a_cluster(service: EtcdProcess, tmp_path: Path, chapter: str, whose: str) -> None:
     binary = ours_binary("etcd") if whose == "ours" else need("etcd34", find_etcd34)
     flags, look = make_token(service, chapter)
     with ExitStack() as stack:

@@ -21,9 +21,10 @@ from etcdkit.client.tls import default_context
 from etcdkit.embed.discovery.v2 import V2Discovery
 from tests.certificates import Authority, Pair
 from tests.compat.security.test_tls_real import start_secure
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 SERVICES = ("ours", "real")
 READY = "ready to serve client requests"
@@ -32,7 +33,7 @@ READY = "ready to serve client requests"
 class Service:
     """A member with TLS, a token of size 1 in both kinds of keys, and where its authority's certificate is."""
 
-    def __init__(self, etcd: RunningEtcd, authority: Authority, pair: Pair) -> None:
+    def __init__(self, etcd: EtcdProcess, authority: Authority, pair: Pair) -> None:
         self.etcd = etcd
         self.authority = authority
         self.pair = pair
@@ -193,10 +194,10 @@ def test_a_service_that_nobody_vouches_for_is_not_believed(v2_service: Service, 
 # ---- whole members
 
 
-def start_member(folder: Path, extra: dict[str, str], *flags: str, binary: Path | None = None) -> RunningEtcd:
+def start_member(folder: Path, extra: dict[str, str], *flags: str, binary: Path | None = None) -> EtcdProcess:
     """It is not forked: the variables of the test, which may name a proxy, must not reach it."""
     binary = binary or ours_binary("etcd")
-    return start_reference_etcd(
+    return start_etcd(
         folder, name="m", binary=binary, initial_cluster="", flags=flags, environment=extra, wait=False, is_forked=False
     )
 

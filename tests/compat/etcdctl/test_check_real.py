@@ -14,13 +14,14 @@ from pathlib import Path
 from etcdkit.client.rpc.method import MAINTENANCE_ALARM
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.compat.etcdctl.test_etcdctl_real import OURS, Outcome, level, real
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_client
-from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
+from tests.reference import reference_binary
 
 
 def test_failures_are_counted_alike_and_an_interrupt_ends_the_load(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path) as server, patient_client([server.endpoint]) as client:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as server, patient_client([server.endpoint]) as client:
         member = client.cluster.member_list().members[0].ID
         alarm = rpc.AlarmRequest(action=rpc.AlarmRequest.ACTIVATE, memberID=member, alarm=rpc.NOSPACE)
         client.call(MAINTENANCE_ALARM, alarm)
@@ -31,7 +32,7 @@ def test_failures_are_counted_alike_and_an_interrupt_ends_the_load(tmp_path: Pat
     assert b"FAIL: ERROR(etcdserver: mvcc: database space exceeded) -> N\n" in actual.out
 
 
-def interrupt_at_failure(command: Sequence[str], server: RunningEtcd) -> Outcome:
+def interrupt_at_failure(command: Sequence[str], server: EtcdProcess) -> Outcome:
     with subprocess.Popen(
         [*command, f"--endpoints={server.endpoint}", "check", "perf"],
         stdout=subprocess.PIPE,

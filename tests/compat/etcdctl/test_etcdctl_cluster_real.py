@@ -16,8 +16,9 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.compat.etcdctl.test_etcdctl_real import OURS, Line, Outcome, check_equal_in_vain, lines, real, run
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.patience import wait_until
-from tests.reference_cluster import RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 # Nobody listens on these ports: members that are never started. One after the other, for an id does not come back.
 PORTS: Final = itertools.count(100, 2)
@@ -155,7 +156,9 @@ MOVES: Final = lines("""
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster]:
-    with start_reference_cluster(tmp_path_factory.mktemp("cluster"), 3, flags=FLAGS) as running:
+    with start_etcd_cluster(
+        tmp_path_factory.mktemp("cluster"), 3, binaries=[reference_binary("etcd")] * 3, flags=FLAGS
+    ) as running:
         # Members refuse changes until they have known each other for a while.
         add_learner(running, new_peers())
         remove_unstarted(running)
@@ -265,10 +268,10 @@ def test_leadership_is_not_moved_without_the_leader(cluster: RunningCluster) -> 
 
 def test_what_member_add_prints_starts_the_new_member_and_promote_lets_it_vote(tmp_path: Path) -> None:
     """The lines behind `member add` are the environment of the member's first start."""
-    with start_reference_cluster(tmp_path, 1) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[reference_binary("etcd")]) as cluster:
         printed = []
         for command in (real(), OURS):
-            joined = cluster.add_member(learner=True, ctl=command)
+            joined = cluster.add_member(learner=True, binary=reference_binary("etcd"), ctl=command)
             wait_for_learner(cluster)
             member_id = f"{cluster.member_ids()[joined.name]:x}"
             outcome = promote(command, member_id, cluster)

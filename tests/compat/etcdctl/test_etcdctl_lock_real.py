@@ -20,28 +20,29 @@ import pytest
 
 from etcdkit.base.errors import LeaseNotFound
 from tests.compat.etcdctl.test_etcdctl_real import OURS, Line, Outcome, real, run
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
-from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
+from tests.reference import reference_binary
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    with start_reference_etcd(tmp_path_factory.mktemp("locks")) as server:
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
+    with start_etcd(tmp_path_factory.mktemp("locks"), binary=reference_binary("etcd")) as server:
         yield server
 
 
 @pytest.fixture
-def own_server(tmp_path: Path) -> Iterator[RunningEtcd]:
+def own_server(tmp_path: Path) -> Iterator[EtcdProcess]:
     """For tests that compare revisions: on the shared server, a lease of an earlier test may expire at any time."""
-    with start_reference_etcd(tmp_path) as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as server:
         yield server
 
 
 class Running:
     """An etcdctl that runs until a signal comes. Leaving the block kills it."""
 
-    def __init__(self, command: Sequence[str], server: RunningEtcd, text: str) -> None:
+    def __init__(self, command: Sequence[str], server: EtcdProcess, text: str) -> None:
         self._process = subprocess.Popen(
             [*command, f"--endpoints={server.endpoint}", *shlex.split(text)],
             stdin=subprocess.DEVNULL,
@@ -79,7 +80,7 @@ def mask(output: bytes) -> bytes:
     return re.sub(rb'(?i)((revision|lease)"( :|:) ?|_REV=)\d+', rb"\1NUMBER", output)
 
 
-def wait_queue(server: RunningEtcd, name: str, count: int) -> None:
+def wait_queue(server: EtcdProcess, name: str, count: int) -> None:
     """Return when `count` processes hold or wait."""
     with patient_client([server.endpoint]) as client:
         wait_until(
@@ -99,7 +100,7 @@ HELD: Final = [
 
 
 @pytest.mark.parametrize(("text", "count", "number"), HELD)
-def test_a_turn_is_shown_and_ends_with_a_signal(text: str, count: int, number: int, server: RunningEtcd) -> None:
+def test_a_turn_is_shown_and_ends_with_a_signal(text: str, count: int, number: int, server: EtcdProcess) -> None:
     seen = []
     for command in (real(), OURS):
         with Running(command, server, text) as running:
@@ -111,7 +112,7 @@ def test_a_turn_is_shown_and_ends_with_a_signal(text: str, count: int, number: i
     assert seen[0][1] == Outcome(0, b"", b"")
 
 
-def test_each_program_waits_for_the_other(server: RunningEtcd) -> None:
+def test_each_program_waits_for_the_other(server: EtcdProcess) -> None:
     with (
         Running(real(), server, "lock b") as first,
         Running(OURS, server, "lock b2") as other,
@@ -129,7 +130,7 @@ def test_each_program_waits_for_the_other(server: RunningEtcd) -> None:
 
 
 @pytest.mark.parametrize("text", ["lock c true", "elect c x"])
-def test_a_signal_ends_the_waiting_with_an_error(text: str, server: RunningEtcd) -> None:
+def test_a_signal_ends_the_waiting_with_an_error(text: str, server: EtcdProcess) -> None:
     with Running(real(), server, "lock c") as holder:
         holder.read(2)
         with Running(real(), server, text) as theirs, Running(OURS, server, text) as ours:
@@ -151,7 +152,7 @@ COMMANDS: Final = [
 
 
 @pytest.mark.parametrize("text", COMMANDS)
-def test_commands_run_and_fail_alike(text: str, server: RunningEtcd) -> None:
+def test_commands_run_and_fail_alike(text: str, server: EtcdProcess) -> None:
     theirs, ours = (run(command, Line(text, stdin=b"not for it"), server.endpoint) for command in (real(), OURS))
 
     assert ours._replace(out=mask(ours.out)) == theirs._replace(out=mask(theirs.out))
@@ -162,7 +163,7 @@ REFUSED: Final = ["lock NAME -w table", "elect NAME x -w table"]
 
 
 @pytest.mark.parametrize("text", REFUSED)
-def test_an_impossible_format_is_refused_after_the_turn_came(text: str, server: RunningEtcd) -> None:
+def test_an_impossible_format_is_refused_after_the_turn_came(text: str, server: EtcdProcess) -> None:
     theirs, ours = (
         run(command, Line(text.replace("NAME", name)), server.endpoint)
         for command, name in ((real(), f"{text[:4]}-real"), (OURS, f"{text[:4]}-ours"))
@@ -172,14 +173,14 @@ def test_an_impossible_format_is_refused_after_the_turn_came(text: str, server: 
     assert theirs.code == 4
 
 
-def test_the_command_learns_the_revision_of_the_lock(own_server: RunningEtcd) -> None:
+def test_the_command_learns_the_revision_of_the_lock(own_server: EtcdProcess) -> None:
     line = Line("lock f -- sh -c 'echo $ETCD_LOCK_REV'")
     theirs, ours = (int(run(command, line, own_server.endpoint).out) for command in (real(), OURS))
 
     assert ours == theirs + 2  # the first lock was released meanwhile
 
 
-def test_the_lease_outlives_the_command(server: RunningEtcd) -> None:
+def test_the_lease_outlives_the_command(server: EtcdProcess) -> None:
     with patient_client([server.endpoint]) as client:
         for command in (real(), OURS):
             before = {lease.ID for lease in client.lease.leases().leases}
@@ -187,7 +188,7 @@ def test_the_lease_outlives_the_command(server: RunningEtcd) -> None:
             assert len({lease.ID for lease in client.lease.leases().leases} - before) == 1
 
 
-def test_a_lost_lease_ends_the_lock(server: RunningEtcd) -> None:
+def test_a_lost_lease_ends_the_lock(server: EtcdProcess) -> None:
     text = "lock g/{} --ttl=2"
     with Running(real(), server, text.format(1)) as theirs, Running(OURS, server, text.format(2)) as ours:
         with patient_client([server.endpoint]) as client:
@@ -200,7 +201,7 @@ def test_a_lost_lease_ends_the_lock(server: RunningEtcd) -> None:
         assert outcome == Outcome(1, b"", b"Error: session expired\n")
 
 
-def test_listeners_see_every_leader_and_every_proposal(own_server: RunningEtcd) -> None:
+def test_listeners_see_every_leader_and_every_proposal(own_server: EtcdProcess) -> None:
     server, listen = own_server, "elect e -l -w json"
     with Running(real(), server, "elect e one") as first:
         key, value = first.read(2)

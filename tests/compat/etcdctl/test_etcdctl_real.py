@@ -27,8 +27,9 @@ from typing import Final, NamedTuple
 
 import pytest
 
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdctl.main")
 PATIENT: Final = f"--command-timeout={PATIENCE_SECONDS}s"
@@ -540,8 +541,8 @@ SEED: Final[Sequence[tuple[bytes, bytes]]] = (
 
 
 @pytest.fixture(scope="module")
-def seeded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    with start_reference_etcd(tmp_path_factory.mktemp("seeded")) as server:
+def seeded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
+    with start_etcd(tmp_path_factory.mktemp("seeded"), binary=reference_binary("etcd")) as server:
         for key, value in SEED:
             assert run(real(), Line(f"put {shlex.quote(key.decode('latin-1'))}", stdin=value or b"-"), server.endpoint)
         granted = run(real(), Line("lease grant 100000"), server.endpoint)
@@ -565,17 +566,17 @@ def test_words_and_flags_are_understood_alike(line: Line) -> None:
 
 
 @pytest.mark.parametrize("line", ARGUMENTS, ids=str)
-def test_wrong_arguments_are_refused_alike(line: Line, seeded: RunningEtcd) -> None:
+def test_wrong_arguments_are_refused_alike(line: Line, seeded: EtcdProcess) -> None:
     check_equal(line, seeded.endpoint)
 
 
 @pytest.mark.parametrize("line", READS, ids=str)
-def test_answers_are_printed_alike(line: Line, seeded: RunningEtcd) -> None:
+def test_answers_are_printed_alike(line: Line, seeded: EtcdProcess) -> None:
     check_equal(line, seeded.endpoint)
 
 
 @pytest.mark.parametrize("line", TRANSACTIONS + INTERACTIVE_WATCHES, ids=str)
-def test_standard_input_is_understood_alike(line: Line, seeded: RunningEtcd) -> None:
+def test_standard_input_is_understood_alike(line: Line, seeded: EtcdProcess) -> None:
     check_equal(line, seeded.endpoint)
 
 
@@ -600,7 +601,7 @@ def check_equal_in_vain(
 
 
 @pytest.mark.parametrize("form", ["{dead},{alive}", "{alive},{dead}", "http://{alive}", "{alive} --endpoints={dead}"])
-def test_a_living_endpoint_is_found_among_dead_ones(form: str, seeded: RunningEtcd) -> None:
+def test_a_living_endpoint_is_found_among_dead_ones(form: str, seeded: EtcdProcess) -> None:
     endpoints = form.format(dead=f"127.0.0.1:{free_port()}", alive=seeded.endpoint)
     check_equal(Line(f"get foo --endpoints={endpoints}"), None)
 
@@ -621,11 +622,11 @@ WATCHES: Final = [
 
 
 @pytest.mark.parametrize(("line", "count"), WATCHES, ids=str)
-def test_events_are_printed_alike(line: Line, count: int, seeded: RunningEtcd) -> None:
+def test_events_are_printed_alike(line: Line, count: int, seeded: EtcdProcess) -> None:
     assert watch(real(), line, seeded.endpoint, count) == watch(OURS, line, seeded.endpoint, count)
 
 
-def test_interactive_watches_print_events_and_progress_alike(seeded: RunningEtcd) -> None:
+def test_interactive_watches_print_events_and_progress_alike(seeded: EtcdProcess) -> None:
     line = Line("watch -i", stdin=b"watch foo --rev=2\n")
     expected, actual = (watch(command, line, seeded.endpoint, 4, then=(3, b"progress\n")) for command in (real(), OURS))
     assert expected == actual
@@ -669,7 +670,7 @@ DESCRIPTIONS: Final = lines("""
 """)
 
 
-def test_snapshots_are_equal_and_described_alike(seeded: RunningEtcd, tmp_path: Path) -> None:
+def test_snapshots_are_equal_and_described_alike(seeded: EtcdProcess, tmp_path: Path) -> None:
     theirs, mine = tmp_path / "theirs.db", tmp_path / "mine.db"
     assert run(real(), Line(f"snapshot save {theirs}"), seeded.endpoint).code == 0
     assert run(OURS, Line(f"snapshot save {mine}"), seeded.endpoint).code == 0
@@ -803,7 +804,7 @@ def play(command: Sequence[str], directory: Path, ports: tuple[int, int]) -> lis
     snapshot = str(directory / "snapshot.db")
     outcomes = []
     lease = b"?"
-    with start_reference_etcd(directory, client_port=ports[0], peer_port=ports[1]) as server:
+    with start_etcd(directory, binary=reference_binary("etcd"), client_port=ports[0], peer_port=ports[1]) as server:
         for line in [*WRITES, *EXPIRING]:
             text = line.text.replace("LEASE", lease.decode()).replace("SNAPSHOT", snapshot)
             outcome = run(command, line._replace(text=text), server.endpoint)

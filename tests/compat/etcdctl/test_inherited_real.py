@@ -5,9 +5,10 @@ import subprocess
 
 import pytest
 
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 
 @pytest.fixture(scope="module")
@@ -17,7 +18,7 @@ def locked(tmp_path_factory):
         variables = {"PATH": os.environ["PATH"], **variables}
         return subprocess.check_output(command, env=variables, pass_fds=files, text=True, timeout=PATIENCE_SECONDS)
 
-    with start_reference_etcd(tmp_path_factory.mktemp("member")) as member:
+    with start_etcd(tmp_path_factory.mktemp("member"), binary=reference_binary("etcd")) as member:
         yield run
 
 

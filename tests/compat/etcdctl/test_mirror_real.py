@@ -16,9 +16,10 @@ from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import delete_request, put_request, watch_request
 from etcdkit.pb import kv_pb2
 from tests.compat.etcdctl.test_etcdctl_real import OURS, real
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_client
-from tests.reference import RunningEtcd, clean_environment, free_port, start_reference_etcd
+from tests.reference import reference_binary
 
 PREFIXES: Final = (b"real/", b"ours/")
 # A member alone elects itself sooner.
@@ -44,8 +45,14 @@ class Server:
     def __exit__(self, *exc_info: object) -> None:
         self.running.stop()
 
-    def _start(self) -> RunningEtcd:
-        return start_reference_etcd(self._folder, client_port=self._ports[0], peer_port=self._ports[1], flags=FLAGS)
+    def _start(self) -> EtcdProcess:
+        return start_etcd(
+            self._folder,
+            binary=reference_binary("etcd"),
+            client_port=self._ports[0],
+            peer_port=self._ports[1],
+            flags=FLAGS,
+        )
 
 
 @contextmanager

@@ -16,15 +16,10 @@ from typing import Any, Final
 from tests.compat.both import run_on_both
 from tests.compat.directories import look, write
 from tests.compat.etcdctl.test_etcdctl_real import EXPIRING, READS, WRITES, Line, Outcome, level_lease, real, run
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import (
-    RunningEtcd,
-    clean_environment,
-    free_port,
-    reference_binary,
-    start_reference_etcd,
-)
+from tests.reference import reference_binary
 
 
 def level_server(output: bytes) -> bytes:
@@ -70,7 +65,7 @@ HASHES: Final = [Line(f"endpoint hashkv {flags}") for flags in ("", "-w json", "
 SCRIPT: Final = [*HASHES, *READS, *WRITES, *MORE, *EXPIRING]
 
 
-def play(server: RunningEtcd, folder: Path) -> list[Outcome]:
+def play(server: EtcdProcess, folder: Path) -> list[Outcome]:
     """Run the whole script. Lease ids, which servers invent, are named instead of shown."""
     snapshot = str(folder / "snapshot.db")
     lease = b"?"
@@ -90,7 +85,7 @@ def play(server: RunningEtcd, folder: Path) -> list[Outcome]:
 def test_every_command_says_the_same(tmp_path: Path) -> None:
     folders = iter([tmp_path / "1", tmp_path / "2"])
 
-    def script(server: RunningEtcd) -> list[Outcome]:
+    def script(server: EtcdProcess) -> list[Outcome]:
         folder = next(folders)
         folder.mkdir()
         for number in range(20):
@@ -104,7 +99,7 @@ def test_every_command_says_the_same(tmp_path: Path) -> None:
     assert sum(outcome.code == 0 for outcome in both.ours) > len(SCRIPT) // 2
 
 
-def watch_lines(server: RunningEtcd, line: str, count: int, then: list[str]) -> list[bytes]:
+def watch_lines(server: EtcdProcess, line: str, count: int, then: list[str]) -> list[bytes]:
     """Start a watch; once it shows the event of a first put, run `then`; return its lines up to `count`."""
     watching = subprocess.Popen(
         [*real(), f"--endpoints={server.endpoint}", *line.split()], stdout=subprocess.PIPE, env=clean_environment()
@@ -124,7 +119,7 @@ def watch_lines(server: RunningEtcd, line: str, count: int, then: list[str]) -> 
 
 
 def test_a_watch_follows(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[bytes]:
+    def script(server: EtcdProcess) -> list[bytes]:
         assert run(real(), Line("put w/0 first"), server.endpoint).code == 0
         commands = ["put w/1 one", "put w/1 two", "del w/1", "put other x", "put w/2 three", "del w/ --prefix"]
         return watch_lines(server, "watch w/ --prefix --rev=2", 3 + 3 + 3 + 2 + 3 + 2 + 2, commands)
@@ -148,7 +143,7 @@ def etcdutl(*arguments: str) -> bytes:
 
 
 def test_a_snapshot_of_ours_is_restored_and_served_by_the_real_one(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> dict[str, Any]:
+    def script(server: EtcdProcess) -> dict[str, Any]:
         write(server, seed=5, count=200)
         path = tmp_path / f"{server.data_dir.parent.name}.db"
         assert run(real(), Line(f"snapshot save {path}"), server.endpoint).code == 0
@@ -178,9 +173,11 @@ def _serve_restored(tmp_path: Path, snapshot: Path) -> Any:
     data_dir = tmp_path / "restored"
     arguments = [f"--data-dir={data_dir}", "--name=default", f"--initial-cluster=default={url}"]
     etcdutl("snapshot", "restore", str(snapshot), *arguments, f"--initial-advertise-peer-urls={url}")
-    with start_reference_etcd(tmp_path, client_port=client, peer_port=peer, data_dir=data_dir) as server:
+    with start_etcd(
+        tmp_path, binary=reference_binary("etcd"), client_port=client, peer_port=peer, data_dir=data_dir
+    ) as server:
         restored = look(server)
-    with start_reference_etcd(
+    with start_etcd(
         tmp_path, client_port=client, peer_port=peer, data_dir=data_dir, binary=ours_binary("etcd")
     ) as server:
         assert look(server) == restored
@@ -189,7 +186,7 @@ def _serve_restored(tmp_path: Path, snapshot: Path) -> Any:
 
 def test_ours_serves_what_etcdutl_restored(tmp_path: Path) -> None:
     """The restored directory goes to ours first: nobody has run on it yet."""
-    with start_reference_etcd(tmp_path) as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as server:
         write(server, seed=6, count=200)
         saved = look(server)
         assert run(real(), Line(f"snapshot save {tmp_path}/real.db"), server.endpoint).code == 0
@@ -199,7 +196,7 @@ def test_ours_serves_what_etcdutl_restored(tmp_path: Path) -> None:
     arguments = [f"--data-dir={data_dir}", "--name=default", f"--initial-cluster=default={url}"]
     etcdutl("snapshot", "restore", f"{tmp_path}/real.db", *arguments, f"--initial-advertise-peer-urls={url}")
     client = free_port()
-    with start_reference_etcd(
+    with start_etcd(
         tmp_path, client_port=client, peer_port=peer, data_dir=data_dir, binary=ours_binary("etcd")
     ) as server:
         restored = look(server)

@@ -8,9 +8,10 @@ from collections.abc import Iterator
 import pytest
 
 from tests.compat.storage.test_backup_real import ctl
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference_cluster import RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 QUOTA_BYTES = 4_000_000
 ROLLING = ("defrag", "--cluster", "--rolling", "--command-timeout=20s")
@@ -18,10 +19,10 @@ ROLLING = ("defrag", "--cluster", "--rolling", "--command-timeout=20s")
 
 @pytest.fixture(scope="module", params=["real", "ours"])
 def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster]:
-    binaries = [] if request.param == "real" else [ours_binary("etcd")] * 3
+    binaries = [reference_binary("etcd") if request.param == "real" else ours_binary("etcd")] * 3
     folder = tmp_path_factory.mktemp("cluster")
     flags = [f"--quota-backend-bytes={QUOTA_BYTES}"]
-    with start_reference_cluster(folder, 3, binaries=binaries, flags=flags) as running:
+    with start_etcd_cluster(folder, 3, binaries=binaries, flags=flags) as running:
         yield running
 
 
@@ -73,7 +74,7 @@ def test_nothing_is_done_while_a_member_is_down(cluster: RunningCluster) -> None
 
 def test_a_learner_is_skipped(cluster: RunningCluster, request: pytest.FixtureRequest) -> None:
     is_real = request.node.callspec.params["cluster"] == "real"
-    learner = cluster.add_member(learner=True, binary=None if is_real else ours_binary("etcd"))
+    learner = cluster.add_member(learner=True, binary=reference_binary("etcd") if is_real else ours_binary("etcd"))
     wait_until(lambda: learner.endpoint in cluster.ctl("member", "list"))
 
     done = ctl(cluster.members[0].endpoint, *ROLLING, "--disarm")

@@ -9,9 +9,10 @@ from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run as etcdctl
 from etcdkit.cli.etcdutl.main import run as etcdutl
 from tests.clients.machine import go_etcd
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patient_client import patient_client
-from tests.reference import reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 ODD = b"\x1b[2J \xff\n\\\xc3\xa4"
 ODD_TEXT = "\\x1b[2J\\x20\\xff\\n\\\\ä"
@@ -29,7 +30,7 @@ def test_a_member_its_snapshot_and_its_directory_agree(whose, tmp_path, capsys, 
         return capsys.readouterr().out
 
     with (
-        start_reference_etcd(tmp_path, binary=PROGRAMS[whose]()) as member,
+        start_etcd(tmp_path, binary=PROGRAMS[whose]()) as member,
         patient_client([member.endpoint]) as client,
     ):
         at = f"--endpoints={member.endpoint}"
@@ -100,7 +101,7 @@ def test_it_says_when_history_fills_the_store(whose, tmp_path, capsys):
         return "old revisions fill it" in capsys.readouterr().err
 
     with (
-        start_reference_etcd(tmp_path, binary=PROGRAMS[whose]()) as member,
+        start_etcd(tmp_path, binary=PROGRAMS[whose]()) as member,
         patient_client([member.endpoint]) as client,
     ):
         for number in range(20):

@@ -10,7 +10,7 @@ from etcdkit.cli.etcdctl import table as etcdctl
 from etcdkit.cli.etcdutl import table as etcdutl
 from etcdkit.embed.settings.flag_table import BY_NAME
 from tests.clients.machine import GO_VERSIONS, go_etcd
-from tests.reference import clean_environment
+from tests.harness import clean_environment
 
 # `-w, --write-out string   text (default "simple")`, and etcdctl's older `-w, --write-out="simple"   text`.
 FLAG = re.compile(r"^ +(?:-(\w), )?--([\w-]+)(?:\[?=(\S*?)\]?\t.*| .*?(?:\(default (\S+)\))?)$", re.MULTILINE)

@@ -15,9 +15,9 @@ from tests.certificates import Authority
 from tests.clients.installed import started
 from tests.clients.machine import GO_VERSIONS, go_etcd, lack, need_program
 from tests.go_file_keys import FLAG_NAMES, OTHER_NAMES, REFUSED, WITHOUT_EFFECT
+from tests.harness import clean_environment, free_port
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, free_port
 
 SOURCES = (
     "server/v3@v{}/embed/config.go",

@@ -14,8 +14,9 @@ from typing import Final, NamedTuple
 
 import pytest
 
+from tests.harness import clean_environment
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, reference_binary
+from tests.reference import reference_binary
 
 
 class Outcome(NamedTuple):

@@ -14,9 +14,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness import clean_environment, free_port
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, free_port, reference_binary
+from tests.reference import reference_binary
 
 WHOSE = ("ours", "real")
 # The last line of a start, as both have it.

@@ -14,9 +14,10 @@ from pathlib import Path
 import pytest
 
 from tests.certificates import Authority
+from tests.harness import clean_environment
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, reference_binary
+from tests.reference import reference_binary
 
 WHOSE = ("ours", "real")
 

@@ -3,9 +3,10 @@ import pytest
 from etcdkit import Client
 from etcdkit.cli.etcdctl.main import run
 from tests.clients.machine import go_etcd
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 PROGRAMS = {
     "ours": lambda: ours_binary("etcd"),
@@ -19,7 +20,7 @@ def start(request, tmp_path_factory):
     """Starts a member with more flags."""
     binary = PROGRAMS[request.param]()
     quick = ["--unsafe-no-fsync", "--bcrypt-cost=4", "--heartbeat-interval=20", "--election-timeout=200"]
-    return lambda *flags: start_reference_etcd(tmp_path_factory.mktemp("keys"), binary=binary, flags=[*quick, *flags])
+    return lambda *flags: start_etcd(tmp_path_factory.mktemp("keys"), binary=binary, flags=[*quick, *flags])
 
 
 @pytest.fixture(scope="module")

@@ -19,9 +19,9 @@ from etcdkit.admin.backup.metrics import format_metrics
 from etcdkit.server.metrics.families import FAMILIES
 from tests.clients.machine import find_program, need
 from tests.compat.monitoring.test_metrics_real import scrape
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY
-from tests.reference_cluster import start_reference_cluster
 
 RULES: Final = REPOSITORY / "contrib/prometheus/alerts.yml"
 DASHBOARD: Final = REPOSITORY / "contrib/grafana/etcdkit.json"
@@ -60,9 +60,7 @@ def test_rules_and_panels_name_metrics_that_are_there() -> None:
 
 
 def test_a_member_shows_the_metrics_that_are_named(tmp_path: Path) -> None:
-    with start_reference_cluster(
-        tmp_path, 1, binaries=[ours_binary("etcd")], flags=("--metrics=extensive",)
-    ) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=("--metrics=extensive",)) as cluster:
         cluster.ctl("put", "key", "value")
         kinds = scrape(cluster.members[0]).kinds
     named = metrics_named([*rule_expressions(), *panel_expressions()])

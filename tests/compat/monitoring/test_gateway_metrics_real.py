@@ -12,8 +12,8 @@ from typing import Final
 from tests.compat.api.test_gateway_real import ask
 from tests.compat.both import run_on_both
 from tests.compat.gateway_requests import FOO, Request, put
+from tests.harness import EtcdProcess
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd
 
 REQUESTS: Final = [
     put("foo", "bar"),
@@ -38,7 +38,7 @@ COUNTED: Final = re.compile(
 )
 
 
-def scrape(server: RunningEtcd) -> dict[str, int]:
+def scrape(server: EtcdProcess) -> dict[str, int]:
     """Return what was counted at all."""
     connection = http.client.HTTPConnection(server.endpoint, timeout=PATIENCE_SECONDS)
     try:
@@ -56,7 +56,7 @@ def is_over(counts: dict[str, int]) -> bool:
 
 
 def test_the_same_calls_give_the_same_numbers(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> dict[str, int]:
+    def script(server: EtcdProcess) -> dict[str, int]:
         for request in REQUESTS:
             ask(server, request)
         deadline = time.monotonic() + PATIENCE_SECONDS

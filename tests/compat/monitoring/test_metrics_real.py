@@ -13,9 +13,10 @@ from typing import Final, NamedTuple
 import pytest
 
 from tests.compat.monitoring.test_ops_real import ONLY_OURS, ONLY_OURS_PREFIXES, ONLY_REAL, ONLY_REAL_PREFIXES
+from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 SUFFIXES: Final = ("_bucket", "_sum", "_count")
 # Either may have them or not.
@@ -53,7 +54,7 @@ class Shown(NamedTuple):
     samples: dict[str, float]
 
 
-def scrape(member: ClusterMember) -> Shown:
+def scrape(member: HarnessMember) -> Shown:
     host, _, port = member.endpoint.rpartition(":")
     connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE_SECONDS)
     try:
@@ -98,8 +99,8 @@ def is_settled(shown: Shown) -> bool:
 
 def observe(folder: Path, *, size: int, ours: bool) -> list[Shown]:
     folder.mkdir()
-    binaries = [ours_binary("etcd")] * size if ours else ()
-    with start_reference_cluster(
+    binaries = [ours_binary("etcd") if ours else reference_binary("etcd")] * size
+    with start_etcd_cluster(
         folder, size, binaries=binaries, flags=("--metrics=extensive",), steady=size > 1
     ) as cluster:
         play(cluster)
@@ -126,6 +127,6 @@ def test_every_member_shows_what_a_real_one_shows(size: int, tmp_path: Path) -> 
 
 
 def test_handling_times_are_measured_only_when_they_are_wanted(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
         cluster.ctl("put", "key", "value")
         assert "grpc_server_handling_seconds" not in scrape(cluster.members[0]).kinds

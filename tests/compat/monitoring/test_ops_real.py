@@ -17,10 +17,11 @@ from etcdkit.base.log import close_logger
 from etcdkit.base.version import VERSION
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_starting
+from tests.harness import EtcdProcess, start_etcd
 from tests.log_output import logger_to
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, start_reference_etcd
+from tests.reference import reference_binary
 
 REAL_VERSION: Final = "3.5.1"
 
@@ -78,8 +79,8 @@ class Answer(NamedTuple):
 
 
 class Pair(NamedTuple):
-    real: RunningEtcd
-    ours: RunningEtcd
+    real: EtcdProcess
+    ours: EtcdProcess
     directory: Path
 
 
@@ -87,13 +88,13 @@ class Pair(NamedTuple):
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
     directory = tmp_path_factory.mktemp("ops")
     with (
-        start_reference_etcd(directory, name="real") as real,
-        start_reference_etcd(directory, name="ours", binary=ours_binary("etcd"), flags=["--enable-v2=false"]) as ours,
+        start_etcd(directory, binary=reference_binary("etcd"), name="real") as real,
+        start_etcd(directory, name="ours", binary=ours_binary("etcd"), flags=["--enable-v2=false"]) as ours,
     ):
         yield Pair(real, ours, directory)
 
 
-def ask(running: RunningEtcd, method: str, path: str) -> Answer:
+def ask(running: EtcdProcess, method: str, path: str) -> Answer:
     host, _, port = running.endpoint.rpartition(":")
     connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE_SECONDS)
     try:
@@ -126,7 +127,7 @@ def test_metrics_answer_any_method_with_the_same_type(pair: Pair) -> None:
         assert (ours.status, ours.headers["content-type"]) == (real.status, real.headers["content-type"])
 
 
-def families(running: RunningEtcd) -> dict[str, str]:
+def families(running: EtcdProcess) -> dict[str, str]:
     """Return the kind of each family."""
     found = {}
     for line in ask(running, "GET", "/metrics").body.splitlines():
@@ -151,7 +152,7 @@ def test_metrics_have_the_same_families_and_kinds(pair: Pair) -> None:
 
 
 def test_histograms_have_the_same_buckets(pair: Pair) -> None:
-    def bounds(running: RunningEtcd) -> dict[str, list[str]]:
+    def bounds(running: EtcdProcess) -> dict[str, list[str]]:
         found: dict[str, list[str]] = {}
         for line in ask(running, "GET", "/metrics").body.splitlines():
             if "_bucket{le=" in line and line.startswith("etcd_"):
@@ -166,7 +167,7 @@ def test_histograms_have_the_same_buckets(pair: Pair) -> None:
 
 
 def test_grpc_methods_are_counted_under_the_same_labels(pair: Pair) -> None:
-    def methods(running: RunningEtcd) -> set[str]:
+    def methods(running: EtcdProcess) -> set[str]:
         lines = ask(running, "GET", "/metrics").body.splitlines()
         return {line.partition("}")[0] for line in lines if line.startswith("grpc_server_started_total")}
 

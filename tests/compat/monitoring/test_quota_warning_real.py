@@ -3,10 +3,11 @@
 import shutil
 
 from etcdkit.server.upkeep.quota_warning import NEAR_TEXT
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
 from tests.patient_client import patient_client
-from tests.reference_cluster import start_reference_cluster
+from tests.reference import reference_binary
 
 # 100 values of 4,200 bytes take about 0.85 MB here.
 TIGHT, AMPLE = "--quota-backend-bytes=1000000", "--quota-backend-bytes=1500000"
@@ -14,7 +15,7 @@ TIGHT, AMPLE = "--quota-backend-bytes=1000000", "--quota-backend-bytes=1500000"
 
 def test_after_etcds_directory_and_after_a_snapshot_of_the_leader(tmp_path):
     ours = ours_binary("etcd")
-    with start_reference_cluster(tmp_path, 1) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[reference_binary("etcd")]) as cluster:
         (first,) = cluster.members
         with patient_client([first.endpoint]) as client:
             for number in range(100):

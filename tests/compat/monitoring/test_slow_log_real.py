@@ -16,9 +16,9 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, run_on_both
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, start_reference_etcd
 
 CANARY: Final = b"canary-5e1f"
 PUT: Final = pb.PutRequest(key=b'k"\n\xff', value=CANARY, lease=26, prev_kv=True)
@@ -63,7 +63,7 @@ CALLS: Final[list[tuple[str, Any]]] = [
 ]
 
 
-def make_calls(server: RunningEtcd) -> None:
+def make_calls(server: EtcdProcess) -> None:
     with Client(server.endpoint) as client:
         for method, request in CALLS:
             client.status(method, request.SerializeToString())
@@ -102,7 +102,7 @@ def comparable(line: dict[str, Any]) -> dict[str, Any]:
 
 @pytest.mark.parametrize("message", ["apply request took too long", "failed to apply request"])
 def test_slow_and_failed_entries(tmp_path: Path, message: str) -> None:
-    def script(server: RunningEtcd) -> int:
+    def script(server: EtcdProcess) -> int:
         make_calls(server)
         return slow_total(server)
 
@@ -138,7 +138,7 @@ def test_calls_at_level_debug(tmp_path: Path) -> None:
 def test_a_slow_call_is_a_warning(tmp_path: Path) -> None:
     """The limit can be set, as in 3.6; the first names a method that etcd does not count."""
     flags = ["--warning-unary-request-duration=1ns"]
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as server:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as server:
         make_calls(server)
     lines = lines_of(tmp_path, "request stats")
     assert [line["response type"].rpartition("KV/")[2] for line in lines][1:3] == ["Put", "Put"]
@@ -146,7 +146,7 @@ def test_a_slow_call_is_a_warning(tmp_path: Path) -> None:
     assert CANARY.decode() not in (tmp_path / "default.log").read_text()
 
 
-def slow_total(server: RunningEtcd) -> int:
+def slow_total(server: EtcdProcess) -> int:
     """Return etcd_server_slow_apply_total; health checks read, too, so it is not the same twice."""
     connection = http.client.HTTPConnection(server.endpoint, timeout=PATIENCE_SECONDS)
     try:

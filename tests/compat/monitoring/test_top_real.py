@@ -10,8 +10,9 @@ import pytest
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run as etcdctl
 from tests.certificates import Authority
+from tests.harness import clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
-from tests.reference import clean_environment, free_port, start_reference_etcd
+from tests.reference import reference_binary
 
 
 def test_a_client_with_a_certificate_in_all_apis(tmp_path):
@@ -31,7 +32,7 @@ def test_a_client_with_a_certificate_in_all_apis(tmp_path):
         secure = [f"--endpoints={url}", f"--cacert={authority.cert}", f"--cert={shop.cert}", f"--key={shop.key}"]
         return subprocess.check_output([ours_binary("etcdctl"), *secure, *words], text=True, env=clean_environment())
 
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), client_port=port, flags=flags):
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), client_port=port, flags=flags):
         output("put", "/a/\x1b[2J/1", "v")
         for verb, path, body in (("POST", "/v3/kv/put", b'{"key":"Zw=="}'), ("PUT", "/v2/keys/old", b"value=1")):
             urllib.request.urlopen(urllib.request.Request(url + path, body, method=verb), context=context).close()
@@ -50,7 +51,7 @@ def test_a_client_with_a_certificate_in_all_apis(tmp_path):
 
 
 def test_gos_etcd_gets_a_clear_message(tmp_path, capfd):
-    with start_reference_etcd(tmp_path) as member, pytest.raises(Exit):
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as member, pytest.raises(Exit):
         etcdctl([f"--endpoints={member.endpoint}", "top"])
 
     assert "does not count its load by client: upstream etcd" in capfd.readouterr().err

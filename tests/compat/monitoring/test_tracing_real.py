@@ -17,8 +17,9 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.certificates import Authority
 from tests.clients.machine import go_etcd
 from tests.collector import CALLER_SPAN, Collector, attributes_of, traceparent
+from tests.harness import UNVERIFIED, free_port, start_etcd
+from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import UNVERIFIED, free_port, ours_binary, start_reference_etcd
 
 PUT = rpc.PutRequest(key=b"a", value=b"secret", lease=7)
 CALLS = [
@@ -75,7 +76,7 @@ def collect(folder, binary):
     with Collector() as collector:
         flags = [*collector.flags, "--distributed-tracing-instance-id=m1", "--bcrypt-cost=4"]
         with (
-            start_reference_etcd(folder, binary=binary, flags=flags) as member,
+            start_etcd(folder, binary=binary, flags=flags) as member,
             closing(BlockingChannel(member.endpoint)) as channel,
         ):
             for number, call in enumerate(CALLS, 1):
@@ -126,7 +127,7 @@ def test_our_span_is_below_that_of_kube_apiserver(tmp_path):
 
     with (
         Collector() as collector,
-        start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=collector.flags) as member,
+        start_etcd(tmp_path, binary=ours_binary("etcd"), flags=collector.flags) as member,
         start_api_server(tmp_path, member, collector, port) as server,
     ):
         try:

@@ -13,9 +13,9 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, run_on_both
+from tests.harness import EtcdProcess, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
 HEADERS: Final = (
     "content-type",
@@ -73,7 +73,7 @@ def ask(address: str, method: str, path: str, *, host: str | None = None, origin
 
 @pytest.mark.parametrize("cors", ["*", "http://a.example:1,http://b.example:2"])
 def test_origins(tmp_path: Path, cors: str) -> None:
-    def script(server: RunningEtcd) -> list[Answer]:
+    def script(server: EtcdProcess) -> list[Answer]:
         return [
             ask(server.endpoint, method, path, origin=origin)
             for path in PATHS
@@ -88,7 +88,7 @@ def test_origins(tmp_path: Path, cors: str) -> None:
 
 
 def test_hosts(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> list[Answer]:
+    def script(server: EtcdProcess) -> list[Answer]:
         return [ask(server.endpoint, "POST", path, host=host) for path in PATHS for host in HOSTS]
 
     both = run_on_both(
@@ -106,7 +106,7 @@ def test_a_port_of_its_own(tmp_path: Path) -> None:
         "--cors=http://a.example:1",
         "--host-whitelist=good.example",
     ]
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags, wait=False) as server:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags, wait=False) as server:
         with Client(server.endpoint) as client:
             _wait_until_serving(client)
             client.call("KV/Put", pb.PutRequest(key=b"foo", value=b"v"), pb.PutResponse)

@@ -18,10 +18,11 @@ from tests.compat.operations import Operation, generate
 from tests.compat.proxies import run_command, running_proxy
 from tests.compat.transcript import record
 from tests.compat.watching import Player
+from tests.harness import clean_environment, free_port, start_etcd
+from tests.harness_cluster import HarnessMember, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, free_port, reference_binary, start_reference_etcd
-from tests.reference_cluster import ClusterMember, start_reference_cluster
+from tests.reference import reference_binary
 
 Seen = TypeVar("Seen")
 
@@ -105,9 +106,13 @@ def with_and_without_proxy(folder: Path, script: Callable[[str], Seen]) -> tuple
     ports = free_port(), free_port()
     for name in ("direct", "proxied"):
         (folder / name).mkdir()
-    with start_reference_etcd(folder / "direct", client_port=ports[0], peer_port=ports[1]) as member:
+    with start_etcd(
+        folder / "direct", binary=reference_binary("etcd"), client_port=ports[0], peer_port=ports[1]
+    ) as member:
         direct = script(member.endpoint)
-    with start_reference_etcd(folder / "proxied", client_port=ports[0], peer_port=ports[1]) as member:
+    with start_etcd(
+        folder / "proxied", binary=reference_binary("etcd"), client_port=ports[0], peer_port=ports[1]
+    ) as member:
         with grpc_proxy(folder, member.endpoint) as address:
             return direct, script(address)
 
@@ -146,7 +151,10 @@ def test_watchers_see_the_same_as_without_a_proxy(tmp_path: Path) -> None:
 
 
 def test_a_thousand_watchers_cost_the_member_one(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path) as member, grpc_proxy(tmp_path, member.endpoint) as address:
+    with (
+        start_etcd(tmp_path, binary=reference_binary("etcd")) as member,
+        grpc_proxy(tmp_path, member.endpoint) as address,
+    ):
         channel = BlockingChannel(address)
         with channel.stream(WATCH) as stream:
             for _ in range(WATCHERS):
@@ -164,10 +172,13 @@ def test_a_thousand_watchers_cost_the_member_one(tmp_path: Path) -> None:
 
 
 def test_a_watch_goes_on_when_its_member_dies(tmp_path: Path) -> None:
-    def has_watch(member: ClusterMember) -> bool:
+    def has_watch(member: HarnessMember) -> bool:
         return "\netcd_debugging_mvcc_watcher_total 1\n" in get(f"{member.client_url}/metrics")
 
-    with start_reference_cluster(tmp_path, 3) as cluster, grpc_proxy(tmp_path, cluster.endpoints) as address:
+    with (
+        start_etcd_cluster(tmp_path, 3, binaries=[reference_binary("etcd")] * 3) as cluster,
+        grpc_proxy(tmp_path, cluster.endpoints) as address,
+    ):
         channel = BlockingChannel(address)
         with channel.stream(WATCH) as stream:
             stream.write(create(b"key"))
@@ -188,7 +199,10 @@ def test_a_watch_goes_on_when_its_member_dies(tmp_path: Path) -> None:
 def test_namespace_registration_and_metrics(tmp_path: Path) -> None:
     metrics = f"http://127.0.0.1:{free_port()}"
     flags = "--namespace=app/", "--resolver-prefix=proxies", "--resolver-ttl=60", f"--metrics-addr={metrics}"
-    with start_reference_etcd(tmp_path) as member, grpc_proxy(tmp_path, member.endpoint, *flags) as address:
+    with (
+        start_etcd(tmp_path, binary=reference_binary("etcd")) as member,
+        grpc_proxy(tmp_path, member.endpoint, *flags) as address,
+    ):
         ctl(address, "put", "key", "value")
         ctl(member.endpoint, "put", "key", "other")
         wait_until(

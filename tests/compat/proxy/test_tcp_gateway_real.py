@@ -8,10 +8,11 @@ from pathlib import Path
 import pytest
 
 from tests.compat.proxies import run_command, running_proxy
+from tests.harness import clean_environment, free_port
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, free_port, reference_binary
-from tests.reference_cluster import start_reference_cluster
+from tests.reference import reference_binary
 
 COMMAND_LINES = (
     "",
@@ -55,7 +56,7 @@ def test_a_cluster_is_served_while_a_member_dies(tmp_path: Path) -> None:
             check=True,
         ).stdout
 
-    with start_reference_cluster(tmp_path, 3) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[reference_binary("etcd")] * 3) as cluster:
         words = ["gateway", "start", f"--listen-addr={address}", f"--endpoints={cluster.endpoints}"]
         with running_proxy(ours_binary("etcd"), words, tmp_path / "gateway.log", ready="ready to proxy") as gateway:
             assert ctl("put", "key", "before") == "OK\n"

@@ -10,14 +10,14 @@ from etcdkit.pb import rpc_pb2 as pb
 from tests.clients.machine import go_etcd
 from tests.compat.auth_operations import Player, Seen, Step, generate
 from tests.compat.both import path_of
+from tests.harness_cluster import HarnessMember, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import ClusterMember, start_reference_cluster
 
 STEPS = 300
 
 
-def root_of(member: ClusterMember) -> Player:
+def root_of(member: HarnessMember) -> Player:
     player = Player(member.endpoint)
     player.log_in(b"root")
     return player
@@ -40,7 +40,7 @@ def state_of(player: Player) -> tuple[int, int, bytes]:
 def test_a_mixed_cluster_stays_one(tmp_path: Path, seed: int) -> None:
     """m0 is real, m1 and m2 take turns; each step goes to another member, with the token of whichever gave it."""
     real = go_etcd("3.5.36") / "etcd"  # Hash of 3.5.1 lacks the client URLs
-    with start_reference_cluster(tmp_path, 3, binaries=[real] * 3, flags=("--bcrypt-cost=4",)) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[real] * 3, flags=("--bcrypt-cost=4",)) as cluster:
         cluster.members[1].restart(binary=ours_binary("etcd"))
         cluster.members[2].restart(binary=ours_binary("etcd"))
         players = [Player(member.endpoint) for member in cluster.members]

@@ -23,9 +23,9 @@ from tests.compat.auth_matrix import (
 )
 from tests.compat.auth_operations import Player, Step
 from tests.compat.both import Both, path_of, run_on_both
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, start_reference_etcd
 
 Cells = dict[tuple[str, bytes], tuple[int, str]]
 STREAMS: Final = ("Watch/Watch", "Lease/LeaseKeepAlive", "Maintenance/Snapshot", "/v3electionpb.Election/Observe")
@@ -37,7 +37,7 @@ BETWEEN_CHANGES: Final = Step(b"root", "Lease/LeaseRevoke", pb.LeaseRevokeReques
 NOTHING: Final = (0, "nothing")
 
 
-def ask_everything(server: RunningEtcd) -> Cells:
+def ask_everything(server: EtcdProcess) -> Cells:
     player = Player(server.endpoint)
     set_up(player)
     seen: Cells = {}
@@ -50,7 +50,7 @@ def ask_everything(server: RunningEtcd) -> Cells:
     return seen
 
 
-def ask(player: Player, server: RunningEtcd, row: Row, caller: bytes) -> tuple[int, str]:
+def ask(player: Player, server: EtcdProcess, row: Row, caller: bytes) -> tuple[int, str]:
     _, method, request = row
     if method in STREAMS:
         return ask_stream(player, method, request, caller)
@@ -116,7 +116,7 @@ def read_as_stream(player: Player, request: pb.RangeRequest, caller: bytes) -> t
 def test_a_range_is_streamed_to_whom_it_is_told(tmp_path: Path) -> None:
     """3.5.1 knows no RangeStream: each caller's is compared with the same caller's Range, which the matrix compares."""
     rows = [row for row in ROWS if row[1] == "KV/Range"]
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as server:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as server:
         player = Player(server.endpoint)
         set_up(player)
         codes: dict[bytes, set[int]] = {}
@@ -135,7 +135,7 @@ def test_a_range_is_streamed_to_whom_it_is_told(tmp_path: Path) -> None:
 # -- downgrades that would begin
 
 
-def is_downgrading(server: RunningEtcd) -> bytes:
+def is_downgrading(server: EtcdProcess) -> bytes:
     """Ask as another member does."""
     connection = http.client.HTTPConnection(server.peer_url.partition("://")[2], timeout=PATIENCE_SECONDS)
     connection.request("GET", "/downgrade/enabled")
@@ -147,7 +147,7 @@ def is_downgrading(server: RunningEtcd) -> bytes:
 def test_only_root_begins_and_ends_a_downgrade(tmp_path: Path) -> None:
     """Of ours: 3.5.1 lets everybody, and leaves them without an answer."""
     enable, cancel = downgrade(pb.DowngradeRequest.ENABLE, "3.4"), downgrade(pb.DowngradeRequest.CANCEL)
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as server:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as server:
         player = Player(server.endpoint)
         set_up(player)
         for request, before, after in ((enable, b"false", b"true"), (cancel, b"true", b"false")):
@@ -189,7 +189,7 @@ GATEWAY_ROWS: Final[list[tuple[str, str, dict[str, Any]]]] = [
 ]
 
 
-def ask_the_gateway(server: RunningEtcd) -> Cells:
+def ask_the_gateway(server: EtcdProcess) -> Cells:
     player = Player(server.endpoint)
     set_up(player)
     connection = http.client.HTTPConnection(server.endpoint, timeout=PATIENCE_SECONDS)

@@ -15,8 +15,9 @@ from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.auth_matrix import CHEAP, DENIED, get, put, set_up
 from tests.compat.auth_operations import Player, Seen, Step, generate
 from tests.compat.both import run_on_both
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
-from tests.reference import RunningEtcd, start_reference_etcd
+from tests.reference import reference_binary
 
 STEPS_PER_SEED: Final = 700
 SEEDS: Final = (1, 2)
@@ -26,7 +27,7 @@ SEEDS: Final = (1, 2)
 def test_random_operations_of_several_users(tmp_path: Path, seed: int) -> None:
     steps = generate(seed, STEPS_PER_SEED)
 
-    def script(server: RunningEtcd) -> list[Seen]:
+    def script(server: EtcdProcess) -> list[Seen]:
         player = Player(server.endpoint)
         seen = [player.play(step) for step in steps]
         player.close()
@@ -57,7 +58,7 @@ def test_simple_tokens_end_when_nobody_uses_them(tmp_path: Path) -> None:
         player.tokens[b"reader"] = token
         return player.play(Step(b"reader", "KV/Range", get(b"a")))[:2]
 
-    def script(server: RunningEtcd) -> list[tuple[int, str]]:
+    def script(server: EtcdProcess) -> list[tuple[int, str]]:
         player = Player(server.endpoint)
         set_up(player)
         player.log_in(b"reader")
@@ -95,8 +96,8 @@ def test_each_believes_the_other_s_tokens(tmp_path: Path) -> None:
     public.write_bytes(key.public_key().public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo))
     flags = (*CHEAP, f"--auth-token=jwt,pub-key={public},priv-key={private},sign-method=RS256,ttl=10m")
     with (
-        start_reference_etcd(tmp_path, name="real", flags=flags) as real,
-        start_reference_etcd(tmp_path, name="ours", flags=flags, binary=ours_binary("etcd")) as ours,
+        start_etcd(tmp_path, binary=reference_binary("etcd"), name="real", flags=flags) as real,
+        start_etcd(tmp_path, name="ours", flags=flags, binary=ours_binary("etcd")) as ours,
     ):
         players = Player(real.endpoint), Player(ours.endpoint)
         for player in players:

@@ -27,8 +27,8 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.channel import Channel
 from tests.certificate_table import IS_CA, RECIPES, Recipe, issue, prepare, trust
 from tests.clients.machine import go_etcd
+from tests.harness import clean_environment, free_port
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, free_port
 
 GO = "3.6.17"
 STATUS = b"/etcdserverpb.Maintenance/Status"

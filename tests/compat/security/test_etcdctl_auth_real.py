@@ -12,7 +12,8 @@ from pathlib import Path
 from typing import Final
 
 from tests.compat.etcdctl.test_etcdctl_real import OURS, Line, Outcome, lines, real, run
-from tests.reference import free_port, start_reference_etcd
+from tests.harness import free_port, start_etcd
+from tests.reference import reference_binary
 
 USERS: Final = [
     *lines("""
@@ -228,7 +229,9 @@ def play(command: Sequence[str], directory: Path, ports: tuple[int, int]) -> lis
     directory.mkdir()
     # A cheap hash: what a password costs is not compared.
     flags = ("--bcrypt-cost=4",)
-    with start_reference_etcd(directory, client_port=ports[0], peer_port=ports[1], flags=flags) as server:
+    with start_etcd(
+        directory, binary=reference_binary("etcd"), client_port=ports[0], peer_port=ports[1], flags=flags
+    ) as server:
         outcomes = [run(command, line, server.endpoint) for line in ALL]
     return [outcome._replace(err=re.sub(rb"stty: [^\n]*\n", b"", outcome.err)) for outcome in outcomes]
 

@@ -9,17 +9,18 @@ from pathlib import Path
 import pytest
 
 from tests.certificates import SELF_SIGNED, Authority, Pair, Tls, make_tls
+from tests.harness_cluster import STEADY_FLAG, HarnessMember, RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import STEADY_FLAG, ClusterMember, RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 
 def start(folder: Path, whose: Sequence[str], tls: Tls, flags: Sequence[str] = ()) -> RunningCluster:
-    binaries = [ours_binary("etcd") if each == "ours" else None for each in whose]
-    return start_reference_cluster(folder, len(whose), binaries=binaries, flags=flags, tls=tls)
+    binaries = [ours_binary("etcd") if each == "ours" else reference_binary("etcd") for each in whose]
+    return start_etcd_cluster(folder, len(whose), binaries=binaries, flags=flags, tls=tls)
 
 
-def wait_printed(cluster: RunningCluster, member: ClusterMember, printed: str, *arguments: str) -> None:
+def wait_printed(cluster: RunningCluster, member: HarnessMember, printed: str, *arguments: str) -> None:
     """Wait until the real etcdctl prints just this."""
     wait_until(
         lambda: cluster.ctl(*arguments, at=member) == printed,
@@ -84,7 +85,7 @@ def test_who_may_not_be_a_peer(tmp_path: Path, whose: str, how: str) -> None:
         assert ask_members(cluster.members[0], tls.authority, bad) != 0
 
 
-def ask_members(member: ClusterMember, authority: Authority, pair: Pair) -> int:
+def ask_members(member: HarnessMember, authority: Authority, pair: Pair) -> int:
     """Return curl's exit code for /members at the peer port."""
     command = ["curl", "-s", "-f", "--http1.1", "--cacert", authority.cert, "--cert", pair.cert, "--key", pair.key]
     done = subprocess.run(

@@ -14,19 +14,20 @@ from pathlib import Path
 import pytest
 
 from tests.certificates import Authority, Pair
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 HTTP_REQUEST = b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
 SERVERS = ("ours", "real")
 
 
-def start_secure(folder: Path, whose: str, flags: list[str], port: int | None = None) -> RunningEtcd:
+def start_secure(folder: Path, whose: str, flags: list[str], port: int | None = None) -> EtcdProcess:
     """Start an etcd that serves clients by https. It may refuse a look at /health, so its log says when it is ready."""
-    binary = ours_binary("etcd") if whose == "ours" else None
+    binary = ours_binary("etcd") if whose == "ours" else reference_binary("etcd")
     (folder / f"{whose}.log").unlink(missing_ok=True)
-    etcd = start_reference_etcd(
+    etcd = start_etcd(
         folder, name=whose, binary=binary, client_port=port, client_scheme="https", flags=flags, wait=False
     )
     try:
@@ -88,7 +89,7 @@ def crl(folder: Path, authority: Authority) -> Path:
 @pytest.fixture(scope="module", params=SERVERS)
 def strict(
     request: pytest.FixtureRequest, folder: Path, authority: Authority, server_pair: Pair, crl: Path
-) -> Iterator[RunningEtcd]:
+) -> Iterator[EtcdProcess]:
     """A server that asks for certificates."""
     flags = [
         *server_pair.flags(),
@@ -119,7 +120,7 @@ CASES = {
 @pytest.mark.parametrize("case", CASES)
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3], ids=["1.2", "1.3"])
 def test_certificates_of_our_authority(
-    strict: RunningEtcd, authority: Authority, case: str, version: ssl.TLSVersion
+    strict: EtcdProcess, authority: Authority, case: str, version: ssl.TLSVersion
 ) -> None:
     made, is_let_in = CASES[case]
     pair = authority.issue("client-" + case.replace(" ", "-"), **made)  # type: ignore[arg-type]
@@ -129,7 +130,7 @@ def test_certificates_of_our_authority(
     assert served is (is_let_in and is_spoken)
 
 
-def test_strangers(strict: RunningEtcd, authority: Authority, other_authority: Authority) -> None:
+def test_strangers(strict: EtcdProcess, authority: Authority, other_authority: Authority) -> None:
     stranger = other_authority.issue("stranger")
 
     assert not is_served(strict.port, authority=authority.cert)
@@ -138,7 +139,7 @@ def test_strangers(strict: RunningEtcd, authority: Authority, other_authority: A
 
 @pytest.mark.parametrize(("case", "is_let_in"), [("TLSv1", False), ("TLSv1_1", False), ("TLSv1_2", True)])
 @pytest.mark.filterwarnings("ignore:ssl.TLSVersion:DeprecationWarning")
-def test_versions(strict: RunningEtcd, authority: Authority, case: str, is_let_in: bool) -> None:
+def test_versions(strict: EtcdProcess, authority: Authority, case: str, is_let_in: bool) -> None:
     version = ssl.TLSVersion[case]
 
     pair = authority.issue("client-of-old")
@@ -157,7 +158,7 @@ def test_versions(strict: RunningEtcd, authority: Authority, case: str, is_let_i
         ("ECDHE-RSA-AES128-GCM-SHA256", False),
     ],
 )
-def test_cipher_suites(strict: RunningEtcd, authority: Authority, ciphers: str, is_let_in: bool) -> None:
+def test_cipher_suites(strict: EtcdProcess, authority: Authority, ciphers: str, is_let_in: bool) -> None:
     pair = authority.issue("client-of-ciphers")
     version = ssl.TLSVersion.TLSv1_2
 
@@ -166,7 +167,7 @@ def test_cipher_suites(strict: RunningEtcd, authority: Authority, ciphers: str, 
     assert served is is_let_in
 
 
-def test_revoked_while_it_runs(strict: RunningEtcd, authority: Authority, crl: Path) -> None:
+def test_revoked_while_it_runs(strict: EtcdProcess, authority: Authority, crl: Path) -> None:
     pair, other = authority.issue("client-revoked"), authority.issue("client-kept")
     assert is_served(strict.port, authority=authority.cert, pair=pair)
 
@@ -271,7 +272,7 @@ def test_ports_without_http_check_revocation(tmp_path: Path) -> None:
 
 
 def run_ctl(
-    whose: str, etcd: RunningEtcd, authority: Authority, pair: Pair | None, *arguments: str
+    whose: str, etcd: EtcdProcess, authority: Authority, pair: Pair | None, *arguments: str
 ) -> subprocess.CompletedProcess[str]:
     binary = ours_binary("etcdctl") if whose == "ours" else reference_binary("etcdctl")
     shown = [f"--cert={pair.cert}", f"--key={pair.key}"] if pair is not None else []
@@ -286,7 +287,7 @@ def run_ctl(
 
 
 @pytest.mark.parametrize("whose", SERVERS)
-def test_both_etcdctls(strict: RunningEtcd, authority: Authority, whose: str) -> None:
+def test_both_etcdctls(strict: EtcdProcess, authority: Authority, whose: str) -> None:
     pair = authority.issue("client-ctl")
 
     assert run_ctl(whose, strict, authority, pair, "put", "k", "v").stdout == "OK\n"

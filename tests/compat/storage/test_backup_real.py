@@ -12,25 +12,19 @@ from typing import Final
 import pytest
 
 from etcdkit.admin.archive.folder import list_archives
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import (
-    REPOSITORY,
-    RunningEtcd,
-    clean_environment,
-    free_port,
-    reference_binary,
-    start_reference_etcd,
-)
-from tests.reference_cluster import start_reference_cluster
+from tests.reference import REPOSITORY, reference_binary
 
 UNITS: Final = REPOSITORY / "contrib/systemd"
 
 
 @pytest.fixture(scope="module", params=["real", "ours"])
-def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    binary = None if request.param == "real" else ours_binary("etcd")
-    with start_reference_etcd(tmp_path_factory.mktemp("member"), binary=binary) as running:
+def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
+    binary = reference_binary("etcd") if request.param == "real" else ours_binary("etcd")
+    with start_etcd(tmp_path_factory.mktemp("member"), binary=binary) as running:
         for number in range(3):
             ctl(running.endpoint, "put", f"key-{number}", "value")
         yield running
@@ -52,7 +46,7 @@ def metric(folder: Path, name: str) -> float:
     return next(float(line.split()[1]) for line in lines if line.startswith(f"etcd_backup_{name} "))
 
 
-def test_old_archives_go_when_a_good_new_one_is_there(server: RunningEtcd, tmp_path: Path) -> None:
+def test_old_archives_go_when_a_good_new_one_is_there(server: EtcdProcess, tmp_path: Path) -> None:
     folder = tmp_path / "backups"
     # The first endpoint does not answer, so the second one is asked.
     endpoints = f"127.0.0.1:{free_port()},{server.endpoint}"
@@ -76,7 +70,7 @@ def test_old_archives_go_when_a_good_new_one_is_there(server: RunningEtcd, tmp_p
     assert metric(folder, "newest_revision") == kept[-1].revision
 
 
-def test_with_every_it_goes_on(server: RunningEtcd, tmp_path: Path) -> None:
+def test_with_every_it_goes_on(server: EtcdProcess, tmp_path: Path) -> None:
     command = [str(ours_binary("etcdctl")), f"--endpoints={server.endpoint}", "snapshot", "save", "--every=10ms"]
     process = subprocess.Popen(
         [*command, "--keep=3", str(tmp_path)], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
@@ -92,7 +86,7 @@ def test_with_every_it_goes_on(server: RunningEtcd, tmp_path: Path) -> None:
 
 
 def test_the_last_member_of_a_lost_majority_gives_a_snapshot(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 2) as cluster:
+    with start_etcd_cluster(tmp_path, 2, binaries=[reference_binary("etcd")] * 2) as cluster:
         last, lost = cluster.members
         cluster.ctl("put", "key", "value")
         wait_until(lambda: ctl(last.endpoint, "get", "key").stdout == "key\nvalue\n")
@@ -125,7 +119,7 @@ def test_systemd_takes_the_units(tmp_path: Path) -> None:
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 
 
-def test_the_unit_s_command_makes_an_archive(server: RunningEtcd, tmp_path: Path) -> None:
+def test_the_unit_s_command_makes_an_archive(server: EtcdProcess, tmp_path: Path) -> None:
     lines = (UNITS / "etcd-backup.service").read_text().splitlines()
     program, *words = next(line for line in lines if line.startswith("ExecStart=")).partition("=")[2].split()
     assert program == "/opt/etcdkit/bin/etcdctl"
@@ -133,7 +127,7 @@ def test_the_unit_s_command_makes_an_archive(server: RunningEtcd, tmp_path: Path
     assert (done.returncode, len(list_archives(tmp_path / "etcd-backup"))) == (0, 1)
 
 
-def test_an_archive_is_sound_and_shows_its_keys(server: RunningEtcd, tmp_path: Path) -> None:
+def test_an_archive_is_sound_and_shows_its_keys(server: EtcdProcess, tmp_path: Path) -> None:
     """With history that was compacted, a deletion, leases, users and roles."""
     lease = ctl(server.endpoint, "lease", "grant", "10000").stdout.split()[1]
     for line in (

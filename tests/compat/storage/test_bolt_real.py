@@ -26,8 +26,9 @@ from etcdkit.storage.schema.records import decode_lease, decode_lease_id, encode
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_tombstone
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.exports import export_to_file
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 from tests.unit.storage.stored import open_or_import
 
 KEYS = 20_000
@@ -58,7 +59,7 @@ def b64(data: bytes) -> str:
 class Gateway:
     """The JSON gateway of a running etcd."""
 
-    def __init__(self, running: RunningEtcd) -> None:
+    def __init__(self, running: EtcdProcess) -> None:
         host, _, port = running.endpoint.rpartition(":")
         self._connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE_SECONDS)
 
@@ -85,7 +86,7 @@ class Gateway:
         return {base64.b64decode(kv["key"]): base64.b64decode(kv.get("value", "")) for kv in answer.get("kvs", [])}
 
 
-def hash_of_everything(running: RunningEtcd) -> int:
+def hash_of_everything(running: EtcdProcess) -> int:
     """The Hash RPC; in 3.5.1 the gateway's path of that name leads to HashKV."""
     channel = BlockingChannel(running.endpoint)
     try:
@@ -116,7 +117,7 @@ def fill(gateway: Gateway) -> None:
 @pytest.fixture(scope="module")
 def filled(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Filled]:
     directory = tmp_path_factory.mktemp("real")
-    with start_reference_etcd(directory) as running, Gateway(running) as gateway:
+    with start_etcd(directory, binary=reference_binary("etcd")) as running, Gateway(running) as gateway:
         fill(gateway)
         served = gateway.everything()
         hash_kv = int(gateway.call("maintenance/hash")["hash"])
@@ -175,8 +176,10 @@ def restore(snapshot: Path, filled: Filled, data_dir: Path) -> None:
     )  # fmt: skip
 
 
-def start_on(data_dir: Path, filled: Filled, tmp_path: Path) -> RunningEtcd:
-    return start_reference_etcd(tmp_path, data_dir=data_dir, peer_port=int(filled.peer_url.rpartition(":")[2]))
+def start_on(data_dir: Path, filled: Filled, tmp_path: Path) -> EtcdProcess:
+    return start_etcd(
+        tmp_path, binary=reference_binary("etcd"), data_dir=data_dir, peer_port=int(filled.peer_url.rpartition(":")[2])
+    )
 
 
 def test_our_reader_sees_what_etcd_serves(filled: Filled) -> None:
@@ -253,7 +256,7 @@ def test_writes_of_ours_reach_the_export_and_the_real_etcd(filled: Filled, backe
 
 
 def test_a_running_etcd_keeps_its_file_to_itself(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path) as running, Gateway(running) as gateway:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as running, Gateway(running) as gateway:
         db = running.data_dir / "member" / "snap" / "db"
         with pytest.raises(BoltError, match="in use by another process"):
             BoltReader(db)

@@ -15,8 +15,9 @@ from typing import Final
 import pytest
 
 from tests.compat.directories import State, look, save_snapshot, write
+from tests.harness import EtcdProcess, free_port, start_etcd
 from tests.ours import ours_binary
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
+from tests.reference import reference_binary
 
 MANY_SNAPSHOTS: Final = ("--snapshot-count=50",)
 NO_SNAPSHOT: Final = ("--snapshot-count=100000",)
@@ -34,15 +35,15 @@ class Home:
     def snap(self) -> Path:
         return self.data_dir / "member" / "snap"
 
-    def start_real(self, flags: Sequence[str] = ()) -> RunningEtcd:
-        return self._start(None, flags)
+    def start_real(self, flags: Sequence[str] = ()) -> EtcdProcess:
+        return self._start(reference_binary("etcd"), flags)
 
-    def start_ours(self, flags: Sequence[str] = ()) -> RunningEtcd:
+    def start_ours(self, flags: Sequence[str] = ()) -> EtcdProcess:
         return self._start(ours_binary("etcd"), flags)
 
-    def _start(self, binary: Path | None, flags: Sequence[str]) -> RunningEtcd:
+    def _start(self, binary: Path, flags: Sequence[str]) -> EtcdProcess:
         client, peer = self._ports
-        return start_reference_etcd(self.folder, client_port=client, peer_port=peer, binary=binary, flags=flags)
+        return start_etcd(self.folder, client_port=client, peer_port=peer, binary=binary, flags=flags)
 
     def prepare_for_the_real_one(self, exported: Path) -> None:
         """Put our export in place of our store."""

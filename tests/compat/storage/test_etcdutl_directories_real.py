@@ -17,8 +17,9 @@ import pytest
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.compat.directories import look, save_snapshot, write
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.ours import ours_binary
-from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 V2: Final = "--enable-v2"
 
@@ -31,12 +32,12 @@ def run(program: Path, *words: str, folder: Path) -> tuple[int, str, str]:
     return done.returncode, done.stdout, re.sub(r"(?m)^\d{4}-\d\d-\d\dT\S+\t", "", done.stderr)
 
 
-def put_v2(server: RunningEtcd, key: str) -> None:
+def put_v2(server: EtcdProcess, key: str) -> None:
     request = urllib.request.Request(f"{server.client_url}/v2/keys/{key}", data=b"value=v", method="PUT")
     urllib.request.urlopen(request).close()
 
 
-def has_v2(server: RunningEtcd, key: str) -> bool:
+def has_v2(server: EtcdProcess, key: str) -> bool:
     with urllib.request.urlopen(f"{server.client_url}/v2/keys/{key}") as answer:
         return b'"value":"v"' in answer.read()
 
@@ -44,7 +45,7 @@ def has_v2(server: RunningEtcd, key: str) -> bool:
 @pytest.mark.parametrize("flags", [[], ["--snapshot-count=10"]], ids=["no snapshot", "snapshots"])
 @pytest.mark.parametrize("with_v3", ["true", "false"])
 def test_a_backup_is_made_alike_and_a_cluster_begins_with_it(flags: list[str], with_v3: str, tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path, name="data", flags=(V2, *flags)) as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="data", flags=(V2, *flags)) as server:
         write(server, seed=1, count=40)
         put_v2(server, "k")
         before = look(server)
@@ -55,8 +56,8 @@ def test_a_backup_is_made_alike_and_a_cluster_begins_with_it(flags: list[str], w
     assert actual[0] == 0
 
     shutil.copytree(tmp_path / "ours.etcd", tmp_path / "real.etcd")
-    for name, binary in (("ours", ours_binary("etcd")), ("real", None)):
-        with start_reference_etcd(tmp_path, name=name, binary=binary, flags=(V2, "--force-new-cluster")) as server:
+    for name, binary in (("ours", ours_binary("etcd")), ("real", reference_binary("etcd"))):
+        with start_etcd(tmp_path, name=name, binary=binary, flags=(V2, "--force-new-cluster")) as server:
             assert has_v2(server, "k")
             after = look(server)
             if with_v3 == "true":
@@ -65,14 +66,14 @@ def test_a_backup_is_made_alike_and_a_cluster_begins_with_it(flags: list[str], w
                 assert after.kvs == []
 
 
-@pytest.mark.parametrize("binary", [ours_binary("etcd"), None], ids=["ours", "real"])
-def test_v2_keys_of_a_running_member_are_copied_with_their_indexes(binary: Path | None, tmp_path: Path) -> None:
-    def call(server: RunningEtcd, method: str, path: str) -> dict:
+@pytest.mark.parametrize("binary", [ours_binary("etcd"), reference_binary("etcd")], ids=["ours", "real"])
+def test_v2_keys_of_a_running_member_are_copied_with_their_indexes(binary: Path, tmp_path: Path) -> None:
+    def call(server: EtcdProcess, method: str, path: str) -> dict:
         request = urllib.request.Request(f"{server.client_url}/v2/keys/{path}", method=method)
         with urllib.request.urlopen(request) as answer:
             return json.load(answer)["node"]
 
-    with start_reference_etcd(tmp_path, name="data", binary=binary, flags=(V2,)) as server:
+    with start_etcd(tmp_path, name="data", binary=binary, flags=(V2,)) as server:
         index = call(server, "PUT", "leader?value=old")["modifiedIndex"]
         call(server, "PUT", f"leader?value=new&prevIndex={index}")
         jobs = [call(server, "POST", "queue?value=job")["key"] for _ in range(2)]
@@ -80,14 +81,14 @@ def test_v2_keys_of_a_running_member_are_copied_with_their_indexes(binary: Path 
         before = call(server, "GET", "?recursive=true&sorted=true")
         words = ["backup", "--data-dir=data.etcd", "--backup-dir=copy.etcd", "--with-v3=false"]
         assert run(ours_binary("etcdutl"), *words, folder=tmp_path)[0] == 0
-    with start_reference_etcd(tmp_path, name="copy", binary=binary, flags=(V2, "--force-new-cluster")) as server:
+    with start_etcd(tmp_path, name="copy", binary=binary, flags=(V2, "--force-new-cluster")) as server:
         assert call(server, "GET", "?recursive=true&sorted=true") == before
         assert call(server, "POST", "queue?value=job")["key"] > jobs[1]
 
 
 def test_a_backup_logs_every_byte_of_an_ignored_entry_alike(tmp_path):
     """Request IDs contain arbitrary bytes. A failed v2 write to this key is logged like a member's attributes."""
-    with start_reference_etcd(tmp_path, name="data", flags=(V2,)) as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="data", flags=(V2,)) as server:
         url = f"{server.client_url}/v2/keys/0/members/1/attributes"
         form = urllib.parse.urlencode({"prevValue": bytes(range(256))}).encode()
         with pytest.raises(urllib.error.HTTPError, match="404") as refused:
@@ -110,7 +111,7 @@ def test_flags_and_missing_folders_are_refused_with_the_same_code(tmp_path: Path
 
 
 def test_the_hash_of_a_file_is_that_of_the_member(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path) as server, Client(server.endpoint) as client:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as server, Client(server.endpoint) as client:
         write(server, seed=3, count=150)
         save_snapshot(server, tmp_path / "saved.db")
         newest = look(server)
@@ -119,7 +120,7 @@ def test_the_hash_of_a_file_is_that_of_the_member(tmp_path: Path) -> None:
             answer = client.call("Maintenance/HashKV", pb.HashKVRequest(revision=revision), pb.HashKVResponse)
             hashes[revision] = answer.hash
     shutil.copytree(server.data_dir, tmp_path / "ours.etcd")
-    with start_reference_etcd(tmp_path, name="ours", binary=ours_binary("etcd")):
+    with start_etcd(tmp_path, name="ours", binary=ours_binary("etcd")):
         pass  # It imports the database.
     for revision, expected in hashes.items():
         for source in ("saved.db", "default.etcd", "ours.etcd"):

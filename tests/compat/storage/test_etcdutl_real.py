@@ -18,8 +18,9 @@ from typing import Final
 
 import pytest
 
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdutl.main")
 OURS_CTL: Final = (sys.executable, "-m", "etcdkit.cli.etcdctl.main")
@@ -136,7 +137,7 @@ DEFRAGS: Final = lines("""
 def files(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """A folder with a saved snapshot, spoilt copies of it, and the data directory of a stopped etcd."""
     folder = tmp_path_factory.mktemp("files")
-    with start_reference_etcd(folder, name="data") as server:
+    with start_etcd(folder, binary=reference_binary("etcd"), name="data") as server:
         fill(server, folder)
     (folder / "data.etcd").rename(folder / "data")
     (folder / "data.log").unlink()
@@ -149,7 +150,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     yield folder
 
 
-def fill(server: RunningEtcd, folder: Path) -> None:
+def fill(server: EtcdProcess, folder: Path) -> None:
     for arguments in (
         *(["put", f"key-{number}", "v" * 3000] for number in range(20)),
         ["del", "key-1", "key-9"],
@@ -295,7 +296,7 @@ def describe(outcome: Outcome) -> bytes:
 
 
 def test_defragmentation_waits_for_a_running_member(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path) as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as server:
         process = subprocess.Popen(
             [*OURS, "defrag", f"--data-dir={server.data_dir}"], stderr=subprocess.PIPE, env=clean_environment()
         )

@@ -12,27 +12,28 @@ from typing import Any, Final
 import pytest
 
 from tests.compat.directories import look, write
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
-from tests.reference_cluster import start_reference_cluster
+from tests.reference import reference_binary
 
 ROOT: Final = "--user=root:pw"
 V2: Final = "--enable-v2"
 
 
-def ctl(server: RunningEtcd, *words: str) -> str:
+def ctl(server: EtcdProcess, *words: str) -> str:
     patience = f"--dial-timeout={PATIENCE_SECONDS}s", f"--command-timeout={PATIENCE_SECONDS}s"
     command = [str(reference_binary("etcdctl")), f"--endpoints={server.endpoint}", *patience, *words]
     return subprocess.run(command, capture_output=True, text=True, check=True, env=clean_environment()).stdout
 
 
-def put_v2(server: RunningEtcd, key: str) -> None:
+def put_v2(server: EtcdProcess, key: str) -> None:
     request = urllib.request.Request(f"{server.client_url}/v2/keys/{key}", data=b"value=v", method="PUT")
     urllib.request.urlopen(request).close()
 
 
-def look_aside(server: RunningEtcd, user: str = "") -> dict[str, Any]:
+def look_aside(server: EtcdProcess, user: str = "") -> dict[str, Any]:
     """Return what the keys do not show: users, roles, and the keys of the v2 API."""
     as_user = [user] if user else []
     with urllib.request.urlopen(f"{server.client_url}/v2/keys/?recursive=true&sorted=true") as answer:
@@ -44,7 +45,7 @@ def look_aside(server: RunningEtcd, user: str = "") -> dict[str, Any]:
     }
 
 
-def add_users(server: RunningEtcd) -> None:
+def add_users(server: EtcdProcess) -> None:
     for words in ("user add root:pw", "user add ann:secret", "role add reader", "user grant-role root root"):
         ctl(server, *words.split())
     ctl(server, "role", "grant-permission", "reader", "read", "key/", "key0")
@@ -54,8 +55,8 @@ def add_users(server: RunningEtcd) -> None:
 @pytest.mark.parametrize("flags", [(V2,), (V2, "--snapshot-count=50")], ids=["no snapshot", "snapshots"])
 @pytest.mark.parametrize("end", ["stopped", "killed"])
 def test_there_and_back_again(flags: tuple[str, ...], end: str, tmp_path: Path) -> None:
-    start = partial(start_reference_etcd, tmp_path, flags=flags, client_port=free_port(), peer_port=free_port())
-    with start() as server:
+    start = partial(start_etcd, tmp_path, flags=flags, client_port=free_port(), peer_port=free_port())
+    with start(binary=reference_binary("etcd")) as server:
         write(server, seed=1, count=150)
         add_users(server)
         put_v2(server, "old")
@@ -76,7 +77,7 @@ def test_there_and_back_again(flags: tuple[str, ...], end: str, tmp_path: Path) 
     done = subprocess.run([str(ours_binary("etcdutl")), *words], capture_output=True, text=True, check=True)
     assert "Start etcd 3.5 with" in done.stdout
 
-    with start(data_dir=target) as server:
+    with start(binary=reference_binary("etcd"), data_dir=target) as server:
         assert look_aside(server, ROOT) == aside
         assert ctl(server, "--user=ann:secret", "get", "key/", "--prefix", "--keys-only")
         ctl(server, ROOT, "auth", "disable")
@@ -85,7 +86,7 @@ def test_there_and_back_again(flags: tuple[str, ...], end: str, tmp_path: Path) 
 
 
 def test_a_cluster_goes_back_member_by_member(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
         for number, member in enumerate(cluster.members):
             assert member.running is not None
             write(member.running, seed=number, count=60)
@@ -103,7 +104,7 @@ def test_a_cluster_goes_back_member_by_member(tmp_path: Path) -> None:
 
 
 def test_a_forced_start_of_upstream_keeps_the_last_write_of_a_killed_single_member(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
         [member] = cluster.members
         member.restart(flags=["--backend-batch-interval=1h"])
         cluster.ctl("defrag")  # commits what the start has left in the buffer

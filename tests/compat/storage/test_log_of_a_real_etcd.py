@@ -14,7 +14,7 @@ from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.reader import read_contents
 from tests.clients.machine import go_etcd
 from tests.compat.both import Client
-from tests.reference import start_reference_etcd
+from tests.harness import start_etcd
 from tests.unit.state.apply.machine import Machine, open_machine
 
 STRANGE = b"\xff\xfe"
@@ -75,7 +75,7 @@ REQUESTS: list[tuple[str, Any]] = [
 
 def write_log(server_folder: Path) -> Path:
     real = go_etcd("3.5.36") / "etcd"  # 3.5.1 stores no client URLs
-    with start_reference_etcd(server_folder, binary=real) as server, Client(server.endpoint) as client:
+    with start_etcd(server_folder, binary=real) as server, Client(server.endpoint) as client:
         for depth in (1, 50, 51, 52, 100, NESTED_MAX):
             status = client.status("KV/Txn", nested_put(depth))
             assert status == (0, ""), (depth, status)

@@ -7,9 +7,10 @@ import pytest
 
 from etcdkit import Client
 from tests.clients.machine import GO_VERSIONS, go_etcd
+from tests.harness import clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, free_port, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 QUICK = ("--heartbeat-interval=20", "--election-timeout=200")
 REPLACE = "rm -r $M/snap $M/wal; mv default.etcd/member/* $M"
@@ -29,7 +30,7 @@ class Host:
     def serving(self, binary=None):
         options = {"binary": binary or ours_binary("etcd"), "flags": self.flags, **self.ports}
         with (
-            start_reference_etcd(self.folder, data_dir=self.member.parent, **options) as server,
+            start_etcd(self.folder, data_dir=self.member.parent, **options) as server,
             Client(server.client_url, timeout=PATIENCE_SECONDS) as client,
         ):
             yield client

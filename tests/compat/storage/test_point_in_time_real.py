@@ -27,10 +27,11 @@ from etcdkit.cli.etcdutl.main import run
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import Operation, delete_request, put_request
 from tests.compat.storage.test_backup_real import ctl
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_client
-from tests.reference import RunningEtcd, start_reference_etcd
+from tests.reference import reference_binary
 
 # `make round-trip` sets it: all numbers, instead of a third of the writes and a fifth of the restores.
 IS_COMPLETE: Final = bool(os.environ.get("ETCDKIT_POINT_IN_TIME"))
@@ -98,12 +99,12 @@ def write(client: RpcClient, notes: Notes, chance: random.Random, lease: int) ->
 def saved(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, Notes]]:
     """A folder of archives, and what they must contain."""
     folder = tmp_path_factory.mktemp("archives")
-    binary = None if request.param == "real" else ours_binary("etcd")
-    with start_reference_etcd(tmp_path_factory.mktemp("member"), binary=binary) as server:
+    binary = reference_binary("etcd") if request.param == "real" else ours_binary("etcd")
+    with start_etcd(tmp_path_factory.mktemp("member"), binary=binary) as server:
         yield folder, write_and_follow(server, folder, INCREMENTS, "--every=500ms")
 
 
-def write_and_follow(server: RunningEtcd, folder: Path, increments: int, *words: str, fulls: int = 1) -> Notes:
+def write_and_follow(server: EtcdProcess, folder: Path, increments: int, *words: str, fulls: int = 1) -> Notes:
     """Write while the exporter runs, until it has made so many incremental and full archives."""
     notes = Notes()
     command = [sys.executable, "-c", EXPORTER, f"--endpoints={server.endpoint}", "snapshot", "save", "--incremental"]
@@ -118,7 +119,7 @@ def write_and_follow(server: RunningEtcd, folder: Path, increments: int, *words:
     return notes
 
 
-def fill(server: RunningEtcd, folder: Path, notes: Notes, increments: int, fulls: int) -> None:
+def fill(server: EtcdProcess, folder: Path, notes: Notes, increments: int, fulls: int) -> None:
     chance = random.Random(SEED)
     deadline = time.monotonic() + PATIENCE_SECONDS
     with RpcClient([server.endpoint], command_timeout=PATIENCE_SECONDS) as client:
@@ -177,9 +178,9 @@ def test_a_member_starts_from_it(saved: tuple[Path, Notes], served_by: str, tmp_
     revision = sorted(notes.changes)[len(notes.changes) // 2]
     data_dir = tmp_path / "data"
     restore(folder, data_dir, f"--revision={revision}")
-    binary = None if served_by == "real" else ours_binary("etcd")
+    binary = reference_binary("etcd") if served_by == "real" else ours_binary("etcd")
 
-    with start_reference_etcd(tmp_path, data_dir=data_dir, binary=binary) as server:
+    with start_etcd(tmp_path, data_dir=data_dir, binary=binary) as server:
         with patient_client([server.endpoint]) as client:
             found = client.kv.get(b"", prefix=True)
             leased = {kv.key for kv in found.kvs if kv.lease}
@@ -195,7 +196,7 @@ def test_full_archives_are_made_beside_the_others(tmp_path: Path) -> None:
     """From the oldest one that is kept, each revision comes back, also those that came while it was made."""
     folder = tmp_path / "archives"
     folder.mkdir()
-    with start_reference_etcd(tmp_path) as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as server:
         notes = write_and_follow(server, folder, 3, "--every=100ms", "--full-every=300ms", "--keep=3", fulls=3)
     archives = list_archives(folder)
     assert sum(archive.is_full for archive in archives) == 3 and archives[0].is_full
@@ -210,16 +211,16 @@ def increments_of(archives: list[Archive]) -> list[Archive]:
     return [archive for archive in archives if not archive.is_full]
 
 
-@pytest.mark.parametrize("binary", [None, ours_binary("etcd")], ids=["real", "ours"])
-def test_after_a_compaction_the_next_archive_is_full(binary: Path | None, tmp_path: Path) -> None:
+@pytest.mark.parametrize("binary", [reference_binary("etcd"), ours_binary("etcd")], ids=["real", "ours"])
+def test_after_a_compaction_the_next_archive_is_full(binary: Path, tmp_path: Path) -> None:
     folder = tmp_path / "archives"
 
-    def save(server: RunningEtcd) -> tuple[str, Archive]:
+    def save(server: EtcdProcess) -> tuple[str, Archive]:
         done = ctl(server.endpoint, "snapshot", "save", "--incremental", str(folder))
         assert done.returncode == 0, done.stderr
         return done.stdout, list_archives(folder)[-1]
 
-    with start_reference_etcd(tmp_path, binary=binary) as server:
+    with start_etcd(tmp_path, binary=binary) as server:
         for value in ("2", "3"):
             ctl(server.endpoint, "put", "key", value)
         assert save(server)[1].is_full
@@ -253,7 +254,7 @@ def test_after_a_compaction_the_next_archive_is_full(binary: Path | None, tmp_pa
 def test_a_killed_exporter_loses_no_times(tmp_path: Path) -> None:
     folder = tmp_path / "archives"
     journal = folder / "times.journal"
-    with start_reference_etcd(tmp_path) as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as server:
         command = [sys.executable, "-c", EXPORTER, f"--endpoints={server.endpoint}", "snapshot", "save"]
         exporter = subprocess.Popen(
             [*command, "--incremental", "--every=1h", str(folder)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
@@ -277,10 +278,10 @@ def test_a_killed_exporter_loses_no_times(tmp_path: Path) -> None:
 def test_a_restored_cluster_begins_a_new_history(tmp_path: Path) -> None:
     """Its revisions mean something else than those of the archives, even if it has passed the last one."""
     folder = tmp_path / "archives"
-    with start_reference_etcd(tmp_path, name="old") as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="old") as server:
         ctl(server.endpoint, "put", "key", "old")
         assert ctl(server.endpoint, "snapshot", "save", "--incremental", str(folder)).returncode == 0
-    with start_reference_etcd(tmp_path, name="new") as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="new") as server:
         ctl(server.endpoint, "put", "key", "new")
         ctl(server.endpoint, "put", "key", "newer")
         done = ctl(server.endpoint, "snapshot", "save", "--incremental", str(folder))

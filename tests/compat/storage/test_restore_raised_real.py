@@ -11,14 +11,15 @@ from typing import Final
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.compat.directories import State, look, save_snapshot, write
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
-from tests.reference import clean_environment, start_reference_etcd
+from tests.reference import reference_binary
 
 BUMP: Final = 1_000_000
 
 
 def test_both_kinds_of_members_go_on_from_a_raised_revision(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path, name="source") as server:
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="source") as server:
         write(server, seed=1, count=100)
         save_snapshot(server, tmp_path / "saved.db")
         before = look(server)
@@ -31,8 +32,8 @@ def test_both_kinds_of_members_go_on_from_a_raised_revision(tmp_path: Path) -> N
     shutil.copytree(data_dir, tmp_path / "theirs.etcd")
 
     seen: list[State] = []
-    for name, binary in (("ours", ours_binary("etcd")), ("theirs", None)):
-        with start_reference_etcd(tmp_path, name=name, binary=binary) as server:
+    for name, binary in (("ours", ours_binary("etcd")), ("theirs", reference_binary("etcd"))):
+        with start_etcd(tmp_path, name=name, binary=binary) as server:
             seen.append(look(server))
             with Client(server.endpoint) as client:
                 old = pb.RangeRequest(key=b"x", revision=before.revision).SerializeToString()

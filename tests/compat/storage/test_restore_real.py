@@ -21,10 +21,11 @@ from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal import WalSnapshot, read_contents, valid_snapshot_entries
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
-from tests.reference_cluster import start_reference_cluster
+from tests.reference import reference_binary
 from tests.unit.storage.stored import newest_snapshot
 
 OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdutl.main")
@@ -36,7 +37,7 @@ def real() -> list[str]:
     return [str(reference_binary("etcdutl"))]
 
 
-def ctl(server: RunningEtcd, *arguments: str, stdin: str = "") -> str:
+def ctl(server: EtcdProcess, *arguments: str, stdin: str = "") -> str:
     done = subprocess.run(
         [str(reference_binary("etcdctl")), f"--endpoints={server.endpoint}", *arguments],
         input=stdin,
@@ -48,7 +49,7 @@ def ctl(server: RunningEtcd, *arguments: str, stdin: str = "") -> str:
     return done.stdout
 
 
-def fill(server: RunningEtcd) -> str:
+def fill(server: EtcdProcess) -> str:
     """Write keys of several pages, deletes, a lease, a user; return the hash of the keys."""
     for start in range(0, KEYS, 100):
         puts = "".join(f"put key-{number:05} {'v' * (1 + number % 500)}\n" for number in range(start, start + 100))
@@ -60,16 +61,16 @@ def fill(server: RunningEtcd) -> str:
     return hash_of(server)
 
 
-def hash_of(server: RunningEtcd) -> str:
+def hash_of(server: EtcdProcess) -> str:
     return ctl(server, "endpoint", "hashkv").split(", ")[1].strip()
 
 
-def save(folder: Path, *, binary: Path | None) -> tuple[Path, str]:
+def save(folder: Path, *, binary: Path) -> tuple[Path, str]:
     """Return a snapshot of a filled member, and the hash of its keys."""
     snapshot = folder / "saved.db"
     source = folder / "source"
     source.mkdir()
-    with start_reference_etcd(source, binary=binary) as server:
+    with start_etcd(source, binary=binary) as server:
         digest = fill(server)
         ctl(server, "snapshot", "save", str(snapshot))
     return snapshot, digest
@@ -99,14 +100,16 @@ def restore(
 
 
 def test_three_real_members_start_from_what_ours_restored(tmp_path: Path) -> None:
-    snapshot, digest = save(tmp_path, binary=None)
+    snapshot, digest = save(tmp_path, binary=reference_binary("etcd"))
     ports = [(free_port(), free_port()) for _ in range(3)]
     cluster = ",".join(f"m{at}=http://127.0.0.1:{peer}" for at, (_, peer) in enumerate(ports))
     for at, (_, peer) in enumerate(ports):
         url = f"http://127.0.0.1:{peer}"
         restore(OURS, snapshot, tmp_path / f"m{at}.etcd", name=f"m{at}", urls=url, cluster=cluster)
 
-    with start_reference_cluster(tmp_path, 3, ports=ports, cluster_token=TOKEN) as running:
+    with start_etcd_cluster(
+        tmp_path, 3, binaries=[reference_binary("etcd")] * 3, ports=ports, cluster_token=TOKEN
+    ) as running:
         running.ctl("put", "after", "restore")
 
         def hashes() -> set[str]:
@@ -126,7 +129,7 @@ def test_three_real_members_start_from_what_ours_restored(tmp_path: Path) -> Non
 @pytest.mark.parametrize("restored_by", ["real", "ours"])
 @pytest.mark.parametrize("served_by", ["real", "ours"])
 def test_one_member_serves_what_was_saved(saved_by: str, restored_by: str, served_by: str, tmp_path: Path) -> None:
-    binary = {"real": None, "ours": ours_binary("etcd")}
+    binary = {"real": reference_binary("etcd"), "ours": ours_binary("etcd")}
     snapshot, digest = save(tmp_path, binary=binary[saved_by])
     ports = free_port(), free_port()
     url = f"http://127.0.0.1:{ports[1]}"
@@ -134,8 +137,8 @@ def test_one_member_serves_what_was_saved(saved_by: str, restored_by: str, serve
     data_dir, wal_dir = tmp_path / "m.etcd", tmp_path / "wal"
     restore(tool, snapshot, data_dir, name="m", urls=url, cluster=f"m={url}", wal_dir=wal_dir)
 
-    def start() -> RunningEtcd:
-        return start_reference_etcd(
+    def start() -> EtcdProcess:
+        return start_etcd(
             tmp_path,
             name="m",
             client_port=ports[0],
@@ -180,7 +183,7 @@ def read(data_dir: Path) -> Made:
 
 
 def test_ours_makes_what_the_real_one_makes(tmp_path: Path) -> None:
-    snapshot, _ = save(tmp_path, binary=None)
+    snapshot, _ = save(tmp_path, binary=reference_binary("etcd"))
     cluster = "a=http://127.0.0.1:1,b=http://127.0.0.1:3,b=http://127.0.0.1:2,c=http://127.0.0.1:4"
     for command, name in ((real(), "real"), (OURS, "ours")):
         restore(command, snapshot, tmp_path / name, name="c", urls="http://127.0.0.1:4", cluster=cluster)

@@ -22,16 +22,17 @@ from etcdkit.client.rpc import RpcClient
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.compat.directories import State, look, write
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 KEYS: Final = int(os.environ.get("ETCDKIT_ROUND_TRIP_KEYS", "1000"))
 KILLS: Final = int(os.environ.get("ETCDKIT_ROUND_TRIP_KILLS", "1"))
 KEYS_PER_TXN: Final = 100
 
 
-def fill(server: RunningEtcd) -> None:
+def fill(server: EtcdProcess) -> None:
     """Write many keys twice, with leases, users, a learner and an alarm."""
     write(server, seed=1, count=100)
     with Client(server.endpoint) as client:
@@ -55,7 +56,7 @@ def fill(server: RunningEtcd) -> None:
         client.call("Maintenance/Alarm", alarm, pb.AlarmResponse)
 
 
-def state_of(server: RunningEtcd) -> tuple[State, list[str]]:
+def state_of(server: EtcdProcess) -> tuple[State, list[str]]:
     with Client(server.endpoint) as client:
         alarms = client.call("Maintenance/Alarm", pb.AlarmRequest(), pb.AlarmResponse).alarms
         users = client.call("Auth/UserList", pb.AuthUserListRequest(), pb.AuthUserListResponse).users
@@ -81,9 +82,9 @@ def test_there_and_back_again_with_kills(tmp_path: Path) -> None:
     rng = random.Random(KEYS)
     ports = free_port(), free_port()
 
-    def start(binary: Path, data_dir: Path | None = None, *, wait: bool = True) -> RunningEtcd:
+    def start(binary: Path, data_dir: Path | None = None, *, wait: bool = True) -> EtcdProcess:
         """Start a member. Because of its alarm /health never says that it is healthy."""
-        server = start_reference_etcd(
+        server = start_etcd(
             tmp_path, client_port=ports[0], peer_port=ports[1], binary=binary, data_dir=data_dir, wait=False
         )
         if wait:

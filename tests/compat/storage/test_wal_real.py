@@ -30,8 +30,9 @@ from etcdkit.storage.wal import Wal, WalSnapshot, read_contents, valid_snapshot_
 from etcdkit.storage.wal.encoder import Encoder
 from etcdkit.storage.wal.record import ENTRY, SNAPSHOT, STATE, decode_entry, decode_hard_state, decode_snapshot
 from etcdkit.storage.wal.segment import Segment
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 from tests.unit.storage.wal.logs import without_marks
 
 PUTS = 60
@@ -43,7 +44,7 @@ FLAGS = ("--snapshot-count=50", "--enable-v2", "--max-snapshots=0", "--max-wals=
 class Http:
     """The client port of a running etcd: the JSON gateway and the v2 API."""
 
-    def __init__(self, running: RunningEtcd) -> None:
+    def __init__(self, running: EtcdProcess) -> None:
         host, _, port = running.endpoint.rpartition(":")
         self._connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE_SECONDS)
 
@@ -101,7 +102,7 @@ class Written:
 @pytest.fixture(scope="module")
 def written(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Written]:
     folder = tmp_path_factory.mktemp("real")
-    with start_reference_etcd(folder, flags=FLAGS) as running:
+    with start_etcd(folder, binary=reference_binary("etcd"), flags=FLAGS) as running:
         client = Http(running)
         members = client.call("/v3/cluster/member/list", {})["members"]
         store = mirror_of_a_new_member(client, members[0])
@@ -343,7 +344,7 @@ def test_it_starts_from_our_log_and_snapshot(written: Written, tmp_path: Path) -
     wal.close()
     assert len(list(wal_dir.glob("*.wal"))) > 3
 
-    with start_reference_etcd(tmp_path, data_dir=data_dir, flags=FLAGS) as running:
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), data_dir=data_dir, flags=FLAGS) as running:
         client = Http(running)
         assert client.get(b"ours1") == b"written by us 1"
         assert client.get(b"ours100") == b"written by us 100"
@@ -369,6 +370,6 @@ def test_either_program_keeps_the_other_out(written: Written, tmp_path: Path) ->
     assert refused.returncode != 0
     assert b"file already locked" in refused.stderr + refused.stdout
     wal.close()
-    with start_reference_etcd(tmp_path, data_dir=data_dir, flags=FLAGS):
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), data_dir=data_dir, flags=FLAGS):
         with pytest.raises(StorageError, match="locked by another process"):
             Wal.open(wal_dir, WalSnapshot())

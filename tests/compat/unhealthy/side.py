@@ -8,10 +8,10 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import compute_member_id
 from etcdkit.transport.grpc.channel import Channel
 from tests.compat.unhealthy.answers import encode_request, find_response_type, path_of
-from tests.e2e.clusters.links import PIECE_BYTES, SERVER_FROM, Links
+from tests.e2e.clusters.links import PIECE_BYTES, SERVER_FROM, ProxiedLinks
+from tests.harness import free_port
+from tests.harness_cluster import STEADY_FLAG, RunningCluster
 from tests.patience import PATIENCE_SECONDS, until
-from tests.reference import free_port
-from tests.reference_cluster import STEADY_FLAG, RunningCluster
 
 KEPT_ENTRIES = 20
 # Both servers add this to a timeout, depending on the second in which the request came.
@@ -23,7 +23,7 @@ async def poll(condition):
     await until(condition, pause_seconds=0.2)
 
 
-class DroppingLinks(Links):
+class DroppingLinks(ProxiedLinks):
     """A cut closes connections, so that no old entry arrives after it. Snapshots can be held back."""
 
     holds_snapshots = False

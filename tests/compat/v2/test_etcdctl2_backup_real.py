@@ -8,8 +8,8 @@ from pathlib import Path
 from tests.clients.machine import UNPACKED
 from tests.compat.etcdctl.test_etcdctl_real import Line, Outcome, run
 from tests.compat.v2.test_etcdctl2_real import API_2, ctl, programs, start
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
-from tests.reference import RunningEtcd, start_reference_etcd
 
 __all__ = ["programs"]  # a fixture
 
@@ -18,7 +18,7 @@ __all__ = ["programs"]  # a fixture
 KEY_COUNT = 15
 
 
-def ask(program: str, server: RunningEtcd, text: str, api: Mapping[str, str] = API_2) -> bytes:
+def ask(program: str, server: EtcdProcess, text: str, api: Mapping[str, str] = API_2) -> bytes:
     outcome = run([program], Line(text, env=api), server.client_url)
     assert outcome.code == 0, outcome
     return outcome.out
@@ -53,6 +53,6 @@ def test_a_copy_is_made_alike_and_a_cluster_begins_with_it(programs: dict[str, s
         folder = tmp_path / f"{copy}-run"
         folder.mkdir()
         (tmp_path / copy).rename(folder / "default.etcd")
-        with start_reference_etcd(folder, binary=binary, flags=("--enable-v2", "--force-new-cluster")) as server:
+        with start_etcd(folder, binary=binary, flags=("--enable-v2", "--force-new-cluster")) as server:
             assert ask(real, server, "ls /d").count(b"/d/k") == KEY_COUNT
             assert ask(real, server, "get k", {}) == found

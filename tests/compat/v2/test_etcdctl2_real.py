@@ -20,9 +20,9 @@ import pytest
 
 from tests.clients.machine import UNPACKED, need
 from tests.compat.etcdctl.test_etcdctl_real import Line, Outcome, lines, run
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import RunningEtcd, clean_environment, free_port, start_reference_etcd
 
 API_2: Final = {"ETCDCTL_API": "2"}
 # A busy machine may be slow; what must fail of a time-out says so on its own line.
@@ -180,13 +180,11 @@ def programs() -> dict[str, str]:
     return {"theirs": str(UNPACKED / "etcdctl"), "ours": str(ours_binary("etcdctl"))}
 
 
-def start(tmp_path: Path, *flags: str, ports: tuple[int, int] | None = None) -> RunningEtcd:
+def start(tmp_path: Path, *flags: str, ports: tuple[int, int] | None = None) -> EtcdProcess:
     """Start a real etcd 3.4 that has noted the cluster's version, which is an event in the history of API 2."""
     client_port, peer_port = ports or (None, None)
     flags = ("--enable-v2", *flags)
-    server = start_reference_etcd(
-        tmp_path, client_port=client_port, peer_port=peer_port, binary=UNPACKED / "etcd", flags=flags
-    )
+    server = start_etcd(tmp_path, client_port=client_port, peer_port=peer_port, binary=UNPACKED / "etcd", flags=flags)
     wait_until(lambda: b"not_decided" not in urlopen(f"{server.client_url}/version").read(), "the version is known")
     return server
 

@@ -7,9 +7,10 @@ from pathlib import Path
 
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
+from tests.harness import free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port, start_reference_etcd
+from tests.reference import reference_binary
 
 
 def _put_v2(url: str, key: str, value: str) -> None:
@@ -21,14 +22,16 @@ def _put_v2(url: str, key: str, value: str) -> None:
 def test_ours_starts_where_v2_clients_have_written(tmp_path: Path) -> None:
     ports = free_port(), free_port()
     put = pb.PutRequest(key=b"v3", value=b"stays").SerializeToString()
-    with start_reference_etcd(tmp_path, client_port=ports[0], peer_port=ports[1], flags=["--enable-v2"]) as real:
+    with start_etcd(
+        tmp_path, binary=reference_binary("etcd"), client_port=ports[0], peer_port=ports[1], flags=["--enable-v2"]
+    ) as real:
         _put_v2(real.client_url, "v2", "one")
         with BlockingChannel(real.endpoint) as channel:
             channel.unary(b"/etcdserverpb.KV/Put", put, timeout=PATIENCE_SECONDS)
         _put_v2(real.client_url, "v2", "two")
 
     ours = ours_binary("etcd")
-    with start_reference_etcd(tmp_path, client_port=ports[0], peer_port=ports[1], binary=ours) as server:
+    with start_etcd(tmp_path, client_port=ports[0], peer_port=ports[1], binary=ours) as server:
         with BlockingChannel(server.endpoint) as channel:
             question = pb.RangeRequest(key=b"v3").SerializeToString()
             answer = channel.unary(b"/etcdserverpb.KV/Range", question, timeout=PATIENCE_SECONDS)

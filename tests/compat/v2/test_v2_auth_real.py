@@ -12,10 +12,10 @@ from tests.compat.mixed import OURS, REAL, start_mixed_cluster
 from tests.compat.v2.test_v2_keys_real import Pair, find_etcd34
 from tests.compat.v2_auth_calls import BAD_HEADERS, ROOT, SETUP, USERS, kv, matrix, put, restrict_guests, turn_off
 from tests.compat.v2_http import Call, V2Client
+from tests.harness import start_etcd
+from tests.harness_cluster import RunningCluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference import start_reference_etcd
-from tests.reference_cluster import RunningCluster
 
 
 @pytest.fixture(scope="module")
@@ -23,8 +23,8 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
     binary = need("etcd34", find_etcd34)
     folder = tmp_path_factory.mktemp("v2-auth")
     with (
-        start_reference_etcd(folder, name="real", binary=binary, flags=["--enable-v2"]) as real,
-        start_reference_etcd(folder, name="ours", binary=ours_binary("etcd"), flags=["--bcrypt-cost=4"]) as ours,
+        start_etcd(folder, name="real", binary=binary, flags=["--enable-v2"]) as real,
+        start_etcd(folder, name="ours", binary=ours_binary("etcd"), flags=["--bcrypt-cost=4"]) as ours,
     ):
         clients = V2Client(real.endpoint), V2Client(ours.endpoint)
         yield Pair(*clients)

@@ -6,9 +6,9 @@ from etcdkit.client.rpc.client import RpcClient
 from tests.clients.machine import go_etcd
 from tests.compat.mixed import move_leader, wait_agreed
 from tests.compat.v2_http import ask_once
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import start_reference_cluster
 
 THROUGH_THE_LOG = [
     ("PUT", "/v2/keys/a?value=1", None),
@@ -24,7 +24,7 @@ THROUGH_THE_LOG = [
 @pytest.mark.parametrize("version", ["3.6.17", "3.7.4"])
 def test_v2_requests_are_refused_and_the_others_live(tmp_path, version):
     newer = go_etcd(version) / "etcd"
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd"), newer, newer]) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[ours_binary("etcd"), newer, newer]) as cluster:
         ours, *others = cluster.members
         move_leader(cluster, ours)
         ours.restart()  # it must learn the versions again before its first request

@@ -18,8 +18,8 @@ from tests.compat.v2_http import Call, V2Client
 from tests.compat.v2_operations import random_call
 from tests.compat.v2_pages import PAGE_CALLS
 from tests.compat.v2_waits import Waiting, closing_calls, random_wait
+from tests.harness import start_etcd
 from tests.ours import ours_binary
-from tests.reference import start_reference_etcd
 
 SEEDS = range(int(os.environ.get("ETCDKIT_V2_SEEDS", "1")))
 STEPS = int(os.environ.get("ETCDKIT_V2_STEPS", "400"))
@@ -50,8 +50,8 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
     binary = need("etcd34", find_etcd34)
     folder = tmp_path_factory.mktemp("v2")
     with (
-        start_reference_etcd(folder, name="real", binary=binary, flags=["--enable-v2"]) as real,
-        start_reference_etcd(folder, name="ours", binary=ours_binary("etcd")) as ours,
+        start_etcd(folder, name="real", binary=binary, flags=["--enable-v2"]) as real,
+        start_etcd(folder, name="ours", binary=ours_binary("etcd")) as ours,
     ):
         clients = V2Client(real.endpoint), V2Client(ours.endpoint)
         yield Pair(*clients)

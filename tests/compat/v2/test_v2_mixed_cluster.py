@@ -12,8 +12,8 @@ from typing import Final
 from tests.compat.mixed import OURS, PAUSE_SECONDS, REAL, move_leader, start_mixed_cluster
 from tests.compat.v2_http import Call, V2Client
 from tests.compat.v2_operations import random_call
+from tests.harness_cluster import HarnessMember, RunningCluster
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import ClusterMember, RunningCluster
 
 # A restart between the parts begins with a `.snap`.
 FLAGS: Final = ("--enable-v2", "--snapshot-count=100")
@@ -21,7 +21,7 @@ CALLS_PER_PART: Final = 150
 LOOKS: Final = ("?recursive=true&sorted=true", "_d?recursive=true&sorted=true")
 
 
-def look(member: ClusterMember) -> tuple[str, ...]:
+def look(member: HarnessMember) -> tuple[str, ...]:
     """Return a member's own tree and its index; seconds that are left pass, and do not count."""
     client = V2Client(member.endpoint)
     try:
@@ -31,7 +31,7 @@ def look(member: ClusterMember) -> tuple[str, ...]:
         client.close()
 
 
-def wait_one_tree(members: Sequence[ClusterMember], *, without: str) -> tuple[str, ...]:
+def wait_one_tree(members: Sequence[HarnessMember], *, without: str) -> tuple[str, ...]:
     """Wait until all have the same tree, without a key that is to expire; return it."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:

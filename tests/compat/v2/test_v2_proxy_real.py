@@ -15,10 +15,10 @@ import pytest
 
 from tests.clients.machine import UNPACKED, need
 from tests.compat.proxies import running_proxy
+from tests.harness import EtcdProcess, free_port, start_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
-from tests.reference_cluster import start_reference_cluster
 
 READY: Final = "v2 proxy started listening"
 FORM: Final = {"Content-Type": "application/x-www-form-urlencoded"}
@@ -74,7 +74,7 @@ def masked(answer: Answer) -> Answer:
     return Answer(answer.status, {each for each in answer.headers if each[0] not in lengths}, body)
 
 
-def port_of(member: RunningEtcd) -> int:
+def port_of(member: EtcdProcess) -> int:
     return int(member.endpoint.rpartition(":")[2])
 
 
@@ -87,9 +87,9 @@ def program() -> Path:
 
 
 @pytest.fixture(scope="module")
-def member(program: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
+def member(program: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
     folder = tmp_path_factory.mktemp("member")
-    with start_reference_etcd(folder, name="m0", binary=program, flags=["--enable-v2"]) as running:
+    with start_etcd(folder, name="m0", binary=program, flags=["--enable-v2"]) as running:
         yield running
 
 
@@ -103,7 +103,7 @@ def start_proxy(stack: ExitStack, binary: Path, folder: Path, *flags: str) -> in
 
 
 @pytest.mark.parametrize("mode", ["on", "readonly"])
-def test_the_same_answers(mode: str, program: Path, member: RunningEtcd, tmp_path: Path) -> None:
+def test_the_same_answers(mode: str, program: Path, member: EtcdProcess, tmp_path: Path) -> None:
     flags = f"--proxy={mode}", f"--initial-cluster=m0={member.peer_url}"
     with ExitStack() as stack:
         theirs = start_proxy(stack, program, tmp_path / "theirs", *flags)
@@ -120,7 +120,7 @@ def metric_names(port: int) -> set[str]:
     return set(re.findall(r"^etcd_proxy_\w+{.*?}", ask(port, "GET /metrics").body, re.MULTILINE))
 
 
-def test_a_member_that_comes_too_late_is_a_proxy(member: RunningEtcd, tmp_path: Path) -> None:
+def test_a_member_that_comes_too_late_is_a_proxy(member: EtcdProcess, tmp_path: Path) -> None:
     ask(port_of(member), "PUT /v2/keys/token/_config/size value=1")
     ask(port_of(member), f"PUT /v2/keys/token/1 value=m0={member.peer_url}")
     with ExitStack() as stack:
@@ -129,7 +129,7 @@ def test_a_member_that_comes_too_late_is_a_proxy(member: RunningEtcd, tmp_path: 
         assert ask(port, "GET /v2/machines").body == member.client_url
 
 
-def test_it_stops_without_a_traceback_while_a_client_waits(member: RunningEtcd, tmp_path: Path) -> None:
+def test_it_stops_without_a_traceback_while_a_client_waits(member: EtcdProcess, tmp_path: Path) -> None:
     with socket.socket() as client, ExitStack() as stack:
         flags = "--proxy=on", f"--initial-cluster=m={member.peer_url}"
         client.connect(("127.0.0.1", start_proxy(stack, ours_binary("etcd"), tmp_path / "p", *flags)))
@@ -141,7 +141,7 @@ def test_it_stops_without_a_traceback_while_a_client_waits(member: RunningEtcd, 
 
 def test_a_member_behind_it_dies(program: Path, tmp_path: Path) -> None:
     with ExitStack() as stack:
-        cluster = start_reference_cluster(tmp_path, 3, binaries=[program] * 3, flags=["--enable-v2"])
+        cluster = start_etcd_cluster(tmp_path, 3, binaries=[program] * 3, flags=["--enable-v2"])
         stack.enter_context(cluster)
         peers = ",".join(f"{each.name}={each.peer_url}" for each in cluster.members)
         port = start_proxy(stack, ours_binary("etcd"), tmp_path / "p", "--proxy=on", f"--initial-cluster={peers}")

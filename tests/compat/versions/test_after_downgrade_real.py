@@ -10,9 +10,9 @@ from tests.clients.machine import go_etcd
 from tests.compat.secured import SecuredCluster, call
 from tests.compat.v2_http import ask_once
 from tests.compat.versions.test_newer_clusters_real import lower
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 
 def wait_version(cluster, version):
@@ -28,7 +28,7 @@ def wait_version(cluster, version):
 def downgraded(tmp_path):
     """Our member and Go's, both still 3.6, in a cluster that has come down to 3.5."""
     go = go_etcd("3.6.17")
-    with start_reference_cluster(tmp_path, 2, binaries=[ours_binary("etcd"), go / "etcd"]) as cluster:
+    with start_etcd_cluster(tmp_path, 2, binaries=[ours_binary("etcd"), go / "etcd"]) as cluster:
         cluster.members[0].restart(flags=["--behave-as=3.6"])
         wait_version(cluster, "3.6.0")
         cluster.ctl_when_settled("downgrade", "enable", "3.5", ctl=[str(go / "etcdctl")])

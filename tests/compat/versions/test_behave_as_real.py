@@ -22,9 +22,9 @@ from tests.compat.both import NEWER_VERSIONS, Client, path_of, run_on_version
 from tests.compat.gateway_requests import Request
 from tests.compat.monitoring.test_metrics_real import scrape
 from tests.compat.security.test_auth_matrix_real import ask_stream
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 UNKNOWN_ORDER = pb.RangeRequest(key=b"a", sort_order=77)
 IN_TXN = pb.TxnRequest(failure=[pb.RequestOp(request_range=UNKNOWN_ORDER)])
@@ -150,7 +150,7 @@ def test_a_learner_in_their_cluster(tmp_path, version):
     binaries = (go_etcd(version) / "etcd", ours_binary("etcd"))
     ctl = [str(go_etcd(version) / "etcdctl")]
     answers = []
-    with start_reference_cluster(tmp_path, 1, binaries=binaries[:1], flags=["--max-learners=2"]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=binaries[:1], flags=["--max-learners=2"]) as cluster:
         wait_until(lambda: "storageVersion" in cluster.ctl("endpoint", "status", "-wjson", ctl=ctl))
         for binary in binaries:
             learner = cluster.add_member(learner=True, binary=binary, flags=["--max-learners=2"], ctl=ctl)

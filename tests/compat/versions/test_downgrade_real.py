@@ -17,8 +17,8 @@ from etcdkit.pb import rpc_pb2 as pb
 from tests.clients.machine import go_etcd
 from tests.compat.both import Client, Starter, run_on_both, run_restarting
 from tests.compat.mixed import move_leader, start_mixed_cluster
+from tests.harness import EtcdProcess, wait_until_healthy
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import RunningEtcd, wait_until_healthy
 
 VALIDATE, ENABLE, CANCEL = pb.DowngradeRequest.VALIDATE, pb.DowngradeRequest.ENABLE, pb.DowngradeRequest.CANCEL
 CHECK: Final = "--experimental-downgrade-check-time=50ms"
@@ -51,7 +51,7 @@ def is_downgrading(url: str, method: str = "GET") -> tuple[int, bytes, str | Non
 
 
 def test_what_may_be_asked_and_how_it_is_refused(tmp_path: Path) -> None:
-    def script(server: RunningEtcd) -> Any:
+    def script(server: EtcdProcess) -> Any:
         with Client(server.endpoint) as client:
             seen: list[Any] = [(version, ask(client, VALIDATE, version)) for version in VERSIONS]
             seen.append(client.call("Maintenance/Downgrade", pb.DowngradeRequest(version="3.4"), pb.DowngradeResponse))

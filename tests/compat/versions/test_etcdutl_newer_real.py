@@ -17,9 +17,10 @@ from urllib.request import urlopen
 import pytest
 
 from tests.clients.machine import go_etcd
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference import clean_environment, reference_binary, start_reference_etcd
+from tests.reference import reference_binary
 
 
 def newer(program: str) -> Path:
@@ -60,7 +61,7 @@ MIGRATIONS: Final = [
 def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A snapshot file, and the data directory of a stopped etcd 3.5 that has written a `.snap`."""
     folder = tmp_path_factory.mktemp("files")
-    with start_reference_etcd(folder, name="data", flags=("--snapshot-count=5",)) as server:
+    with start_etcd(folder, binary=reference_binary("etcd"), name="data", flags=("--snapshot-count=5",)) as server:
         for number in range(25):
             run(reference_binary("etcdctl"), f"--endpoints={server.endpoint} put key{number % 7} {number}", folder)
         run(reference_binary("etcdctl"), f"--endpoints={server.endpoint} compaction 5", folder)
@@ -102,7 +103,7 @@ def test_a_migration_says_the_same(line: str, copy: Path, tmp_path: Path) -> Non
 
 def test_a_migrated_member_goes_on_in_3_6_and_the_way_back_is_judged_alike(copy: Path, tmp_path: Path) -> None:
     assert run(ours_binary("etcdutl"), "migrate --data-dir=data.etcd --target-version=3.6", copy)[0] == 0
-    with start_reference_etcd(copy, name="data", binary=newer("etcd")) as server:
+    with start_etcd(copy, name="data", binary=newer("etcd")) as server:
         code, out, _ = run(newer("etcdctl"), f"--endpoints={server.endpoint} endpoint hashkv", copy)
     assert code == 0
     other = Path(shutil.copytree(copy, tmp_path / "other"))
@@ -137,7 +138,7 @@ def cluster_version(server):
 def test_a_downgrade_is_prepared_alike(tmp_path: Path) -> None:
     def answers(program: Path, name: str) -> list[tuple[int, str, str]]:
         """Return exit code, output and error of each line on a new cluster, without the log lines of retries."""
-        with start_reference_etcd(tmp_path, name=name, binary=newer("etcd")) as server:
+        with start_etcd(tmp_path, name=name, binary=newer("etcd")) as server:
             found = []
             for line in DOWNGRADES:
                 found.append(run(program, f"--endpoints={server.endpoint} {line}", tmp_path))

@@ -9,10 +9,10 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.pb.rpc_pb2 import DowngradeRequest
 from tests.clients.machine import go_etcd
+from tests.harness import read_page, start_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import read_page, start_reference_etcd
-from tests.reference_cluster import start_reference_cluster
 
 KEYS = 20
 
@@ -45,7 +45,7 @@ def downgrade(cluster, running, target):
 
 @pytest.mark.parametrize("version", ["3.6.17", "3.7.4"])
 def test_a_refused_start_changes_nothing(tmp_path, version):
-    with start_reference_cluster(tmp_path, 1, binaries=[go_etcd(version) / "etcd"]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[go_etcd(version) / "etcd"]) as cluster:
         member = cluster.members[0]
         put_keys(member)
         member.kill()
@@ -61,7 +61,7 @@ def test_a_refused_start_changes_nothing(tmp_path, version):
 
 
 def test_a_directory_of_37_is_taken_over_after_two_downgrades(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[go_etcd("3.7.4") / "etcd"]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[go_etcd("3.7.4") / "etcd"]) as cluster:
         member = cluster.members[0]
         put_keys(member)
         downgrade(cluster, "3.7.4", "3.6")
@@ -90,7 +90,7 @@ def test_our_snapshot_does_not_keep_the_storage_version_of_a_restored_one(tmp_pa
             etcdutl, "snapshot", "restore", tmp_path / name, "--data-dir", member.data_dir, "--name", member.name, *urls
         )
 
-    with start_reference_cluster(tmp_path, 1, binaries=[go_etcd("3.7.4") / "etcd"]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[go_etcd("3.7.4") / "etcd"]) as cluster:
         member = cluster.members[0]
         put_keys(member)
         wait_until(lambda: "updated storage version" in member.log_path.read_text())
@@ -115,7 +115,7 @@ def test_downgrades_are_answered_alike(tmp_path, version):
                 return error.code, error.text
 
     def answers(name, binary, flags):
-        with start_reference_etcd(tmp_path, name=name, binary=binary, flags=flags) as server:
+        with start_etcd(tmp_path, name=name, binary=binary, flags=flags) as server:
             found = [ask(server, "CANCEL"), ask(server, "VALIDATE", "3.4"), ask(server, "VALIDATE", lower)]
             assert ask(server, "ENABLE", lower) in (version[:3], lower)
             wait_until(lambda: "is ready to downgrade" in (tmp_path / f"{name}.log").read_text(), "the fall")

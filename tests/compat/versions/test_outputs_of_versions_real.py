@@ -12,9 +12,9 @@ import pytest
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.clients.machine import go_etcd
+from tests.harness import clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, free_port, start_reference_etcd
 
 LEASE = 0x2A
 LINES = """
@@ -88,7 +88,7 @@ def pair(request, tmp_path_factory) -> Iterator[Pair]:
     folder = tmp_path_factory.mktemp("outputs")
     binary = go_etcd(request.param) / "etcd"
     with (
-        start_reference_etcd(folder, binary=binary) as member,
+        start_etcd(folder, binary=binary) as member,
         RpcClient([member.endpoint], command_timeout=PATIENCE_SECONDS) as client,
     ):
         client.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(ID=LEASE, TTL=100_000))

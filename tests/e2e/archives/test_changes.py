@@ -24,10 +24,11 @@ from tests.certificates import Authority
 from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
 from tests.e2e.archives.test_archives import metrics, restore
+from tests.harness import clean_environment, free_port
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, free_port
-from tests.reference_cluster import start_reference_cluster
+from tests.reference import reference_binary
 from tests.small_disk import MIB, small_disk
 
 both_kinds = pytest.mark.parametrize("kind", [[], ["--incremental"]], ids=["full", "incremental"])
@@ -38,7 +39,7 @@ HASTY = "--dial-timeout=2s", "--command-timeout=2s"
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     folder = tmp_path_factory.mktemp("cluster")
-    with start_reference_cluster(folder, 1, binaries=[ours_binary("etcd")], tls=True, password="secret") as cluster:
+    with start_etcd_cluster(folder, 1, binaries=[ours_binary("etcd")], tls=True, password="secret") as cluster:
         yield cluster
 
 
@@ -170,7 +171,7 @@ def test_an_error_names_its_cause(kind, cluster, tmp_path):
 
 @pytest.mark.parametrize("password", ["", "secret"])
 def test_the_hint_about_the_quorum_needs_a_member_that_answers(password, tmp_path):
-    with start_reference_cluster(tmp_path, 2, password=password) as cluster:
+    with start_etcd_cluster(tmp_path, 2, binaries=[reference_binary("etcd")] * 2, password=password) as cluster:
         last, lost = cluster.members
         lost.kill()
         with service(cluster, tmp_path / "a", OFTEN, *HASTY, endpoints=last.endpoint) as archiver:
@@ -256,7 +257,7 @@ def test_a_backup_needs_no_connection_that_was_idle_during_its_download(cluster,
 
 def test_a_backup_writes_nothing_to_the_cluster(tmp_path):
     """A write would end a member whose disk is full."""
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, cluster.client() as client:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, cluster.client() as client:
 
         def count_entries(folder):
             before = client.maintenance.status().raftIndex
@@ -274,11 +275,11 @@ def set_alarm(cluster, member_id, alarm=rpc.CORRUPT):
         client.call(method.MAINTENANCE_ALARM, request)
 
 
-@pytest.mark.parametrize("binary", [None, ours_binary("etcd")], ids=["upstream", "ours"])
+@pytest.mark.parametrize("binary", [reference_binary("etcd"), ours_binary("etcd")], ids=["upstream", "ours"])
 @both_kinds
 def test_a_corrupt_alarm_keeps_the_archives_until_it_is_disarmed(kind, binary, tmp_path):
     folder, flags = tmp_path / "archives", [OFTEN, "--full-every=300ms", "--keep=1", *kind]
-    with start_reference_cluster(tmp_path, 1, binaries=[binary]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[binary]) as cluster:
         set_alarm(cluster, 0xBAD, rpc.NOSPACE)  # This one stops no backup.
         with service(cluster, folder, OFTEN) as archiver:
             wait_for(archiver, "saved", 2)
@@ -303,7 +304,7 @@ def test_a_corrupt_alarm_keeps_the_archives_until_it_is_disarmed(kind, binary, t
 
 def test_the_archiver_does_not_follow_a_member_that_an_alarm_names(tmp_path):
     folder = tmp_path / "archives"
-    with start_reference_cluster(tmp_path, 1) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[reference_binary("etcd")]) as cluster:
         assert Archiver(cluster.endpoints, folder, ["--incremental"]).wait() == 0
         cluster.ctl("put", "key", "doubtful")
         set_alarm(cluster, cluster.member_ids()["m0"])

@@ -30,9 +30,10 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.certificates import Authority
 from tests.e2e.attacks.attacker import attacks
 from tests.e2e.attacks.honest import PUT, HonestClient
+from tests.harness import free_port
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
-from tests.reference import REPOSITORY, free_port
-from tests.reference_cluster import RunningCluster, start_reference_cluster
+from tests.reference import REPOSITORY
 
 # The default of a member with 128 MiB, so that a short attack reaches all limits.
 BUDGET_BYTES: Final = 32 << 20
@@ -116,7 +117,7 @@ class Fixture:
 def opened_scene(folder: Path) -> Iterator[Fixture]:
     tls_port = free_port()
     pair = Authority(folder, "ca").issue("server")
-    with start_reference_cluster(folder, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
+    with start_etcd_cluster(folder, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
         victim = cluster.members[0]
         urls = f"{victim.client_url},https://127.0.0.1:{tls_port}"
         victim.restart(flags=[*pair.flags(), f"--memory-budget-bytes={BUDGET_BYTES}", f"--listen-client-urls={urls}"])

@@ -23,8 +23,8 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.channel import Channel
 from tests.e2e.attacks.honest import PUT, HonestClient
+from tests.harness import free_port, start_etcd
 from tests.ours import ours_binary
-from tests.reference import free_port, start_reference_etcd
 
 P99_RATIO_MAX = 2.0
 # The honest client makes 200 requests a second.
@@ -91,7 +91,7 @@ def main():
     flags = [] if options.no_limits else LIMITS
     with (
         tempfile.TemporaryDirectory() as folder,
-        start_reference_etcd(Path(folder), binary=ours_binary("etcd"), client_port=port, flags=flags) as member,
+        start_etcd(Path(folder), binary=ours_binary("etcd"), client_port=port, flags=flags) as member,
     ):
         with BlockingChannel(member.endpoint) as channel:
             channel.unary(PUT, rpc_pb2.PutRequest(key=b"large", value=bytes(100_000)).SerializeToString(), 10.0)

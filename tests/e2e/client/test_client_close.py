@@ -20,8 +20,8 @@ from etcdkit.testing import EtcdServer
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.client_halves import HALVES, beside, block, done, enter, in_loop, in_thread, leave, until_count
 from tests.e2e.client.test_client_endings import open_sockets, within
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS, until
-from tests.reference import free_port
 
 
 @pytest.fixture(scope="module")

@@ -17,9 +17,9 @@ from etcdkit.pb import rpc_pb2 as rpc
 from tests.compat.auth_matrix import CHEAP
 from tests.e2e.followers import Follower
 from tests.e2e.python_followers import FollowerThread
+from tests.harness import EtcdProcess, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
 TOKENS: Final = ("--auth-token=simple", "--auth-token-ttl=2")
 # It is renewed every 3.2 s (see `followers`), when the token has expired: members look for expired ones every second.
@@ -29,8 +29,8 @@ LEASE_SECONDS: Final = 9600
 def test_commands_renew_their_tokens(tmp_path: Path) -> None:
     ports = free_port(), free_port()
 
-    def start() -> RunningEtcd:
-        return start_reference_etcd(
+    def start() -> EtcdProcess:
+        return start_etcd(
             tmp_path, client_port=ports[0], peer_port=ports[1], binary=ours_binary("etcd"), flags=(*TOKENS, *CHEAP)
         )
 
@@ -58,7 +58,7 @@ def test_commands_renew_their_tokens(tmp_path: Path) -> None:
 
 @pytest.fixture
 def endpoint_with_password(tmp_path):
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as member:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as member:
         with RpcClient([member.endpoint]) as client:
             enable_authentication(client)
         yield member.endpoint
@@ -90,7 +90,7 @@ def test_a_stream_is_opened_again_if_its_new_token_is_refused(endpoint_with_pass
 
 def test_a_new_token_goes_first_to_the_member_that_gave_it(endpoint_with_password, tmp_path_factory):
     """Two clusters stand for upstream members that have not applied each other's logins yet."""
-    with start_reference_etcd(tmp_path_factory.mktemp("other"), binary=ours_binary("etcd"), flags=CHEAP) as other:
+    with start_etcd(tmp_path_factory.mktemp("other"), binary=ours_binary("etcd"), flags=CHEAP) as other:
         with RpcClient([other.endpoint]) as client:
             enable_authentication(client)
         endpoints = [endpoint_with_password, other.endpoint]

@@ -16,9 +16,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import REPOSITORY, reference_binary
 
 TEXT = "größe€日本".encode()
 # Not UTF-8. Big5 has two codes for one character (A2CC, A451). Python's tables lack GBK's 80, and differ from the C
@@ -49,7 +50,9 @@ def locale(request, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def member(locale, tmp_path_factory):
-    with start_reference_etcd(tmp_path_factory.mktemp("member"), flags=["--enable-v2"]) as running:
+    with start_etcd(
+        tmp_path_factory.mktemp("member"), binary=reference_binary("etcd"), flags=["--enable-v2"]
+    ) as running:
         yield running
 
 
@@ -144,7 +147,7 @@ def test_stores_and_backup_folders_under_such_a_name(shell, locale):
     saved = shell.run("snapshot", "save", "--keep=2", name).split()[-1]
     utl("snapshot", "restore", saved, b"--data-dir=" + RAW)
     data_dir = shell.folder / os.fsdecode(RAW)
-    start_reference_etcd(shell.folder, binary=ours_binary("etcd"), data_dir=data_dir).stop()
+    start_etcd(shell.folder, binary=ours_binary("etcd"), data_dir=data_dir).stop()
 
     assert b"store state: intact" in utl("inspect", RAW)
     utl("defrag", b"--data-dir=" + RAW)
@@ -182,7 +185,7 @@ def test_api_2(shell):
 
 
 def test_passwords(shell, tmp_path):
-    with start_reference_etcd(tmp_path, flags=["--bcrypt-cost=4"]) as member:
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=["--bcrypt-cost=4"]) as member:
         shell.variables["ETCDCTL_ENDPOINTS"] = member.client_url
         shell.run("user", "add", "root", "--interactive=false", given=TEXT + b"\n")
         assert shell.run("user", "add", b"%b:%b" % (TEXT, TEXT)) == b"User %b created\n" % TEXT

@@ -9,9 +9,9 @@ from contextlib import ExitStack
 import pytest
 
 from tests.certificates import Authority
+from tests.harness import free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference import free_port, start_reference_etcd
 from tests.resuming_client import HTTP1, HTTP2, ResumingClient
 
 PORTS = ("client", "client http", "peer", "metrics", "grpc-proxy", "metrics of grpc-proxy", "v2 proxy")
@@ -38,7 +38,7 @@ def cluster(tmp_path_factory):
             process = stack.enter_context(subprocess.Popen([ours_binary("etcd"), *arguments], cwd=folder))
             stack.callback(process.kill)
 
-        plain = stack.enter_context(start_reference_etcd(folder, name="plain", binary=ours_binary("etcd")))
+        plain = stack.enter_context(start_etcd(folder, name="plain", binary=ours_binary("etcd")))
         start(
             *tls,
             *peer_tls,

@@ -14,10 +14,10 @@ from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
+from tests.harness import clean_environment, free_port
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, free_port
-from tests.reference_cluster import start_reference_cluster
 
 ROLLING = ("defrag", "--cluster", "--rolling")
 
@@ -27,7 +27,7 @@ def start(tmp_path, *, has_own_urls):
     urls = [f"http://127.0.0.1:{client}" for client, _ in ports]
     advertised = [{urls[0], url} if has_own_urls else {urls[0]} for url in urls]
     flags = [[f"--advertise-client-urls={','.join(each)}"] for each in advertised]
-    return start_reference_cluster(tmp_path, 3, ports=ports, binaries=[ours_binary("etcd")] * 3, own_flags=flags)
+    return start_etcd_cluster(tmp_path, 3, ports=ports, binaries=[ours_binary("etcd")] * 3, own_flags=flags)
 
 
 def ctl(endpoints, *words):

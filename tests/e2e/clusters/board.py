@@ -12,12 +12,12 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import compute_member_id
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.request import watch_request
-from tests.e2e.clusters.links import Links
+from tests.e2e.clusters.links import ProxiedLinks
 from tests.e2e.slow_disk import slow_disk
+from tests.harness import free_port
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
-from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 TOKEN: Final = "etcd-cluster"
 
@@ -27,7 +27,7 @@ class Board:
 
     status_seconds = 1.0  # a paused member must not delay the search for the leader
 
-    def __init__(self, cluster: RunningCluster, links: Links, ids: list[int]) -> None:
+    def __init__(self, cluster: RunningCluster, links: ProxiedLinks, ids: list[int]) -> None:
         self._members = cluster.members
         self.links = links
         self.ids = ids
@@ -129,14 +129,14 @@ async def running_board(
     """A new cluster in which every member serves. They are ours, with `flags`, except for the programs in `others`."""
     others = others or {}
     listen_ports, proxy_ports = ([free_port() for _ in range(size)] for _ in range(2))
-    links = Links(listen_ports, proxy_ports)
+    links = ProxiedLinks(listen_ports, proxy_ports)
     ids = [compute_member_id((f"http://127.0.0.1:{port}",), TOKEN) for port in proxy_ports]
     links.member_ids = {member_id: number for number, member_id in enumerate(ids)}
     await links.start()
     try:
         # In a thread: the links are part of this loop.
         with await asyncio.to_thread(
-            start_reference_cluster,
+            start_etcd_cluster,
             folder,
             size,
             cluster_token=TOKEN,

@@ -28,7 +28,7 @@ async def _take_turns() -> None:
         await asyncio.sleep(0)
 
 
-class Links:
+class ProxiedLinks:
     """All links of one cluster; members are numbered."""
 
     def __init__(self, listen_ports: list[int], proxy_ports: list[int]) -> None:

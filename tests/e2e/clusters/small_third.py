@@ -14,12 +14,12 @@ from pathlib import Path
 from etcdkit.base.errors import EtcdError
 from tests.compare.cluster import LateLinks, running_links
 from tests.e2e.clusters.board import Board
-from tests.e2e.clusters.links import Links
+from tests.e2e.clusters.links import ProxiedLinks
 from tests.e2e.slow_disk import changing_disk, set_sync_ms
+from tests.harness_cluster import start_etcd_cluster
 from tests.memory_limit import NOT_ENFORCED, memory_limit
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import start_reference_cluster
 
 LARGE, THIRD = {0, 1}, 2
 MEMORY_BYTES = 256 * 2**20
@@ -33,7 +33,7 @@ class FarThirdLinks(LateLinks):
     round_trip_ms = 2 * DELAY_MS
 
     async def _pump(self, reader, writer, source, target):
-        kind = LateLinks if THIRD in (source, target) else Links
+        kind = LateLinks if THIRD in (source, target) else ProxiedLinks
         await kind._pump(self, reader, writer, source, target)
 
 
@@ -42,7 +42,7 @@ async def running(folder, size):
     folder.mkdir()
     async with running_links(size, FarThirdLinks) as (links, ports, own_flags):
         options = {"binaries": [ours_binary("etcd")] * size, "environment": changing_disk(folder)}
-        starting = asyncio.to_thread(start_reference_cluster, folder, size, ports=ports, own_flags=own_flags, **options)
+        starting = asyncio.to_thread(start_etcd_cluster, folder, size, ports=ports, own_flags=own_flags, **options)
         with await starting as cluster:
             try:
                 yield cluster, Board(cluster, links, list(links.member_ids))

@@ -18,9 +18,9 @@ from etcdkit.pb import rpc_pb2
 from tests.certificates import Authority
 from tests.clients.machine import go_etcd
 from tests.e2e.slow_disk import slow_disk
+from tests.harness import free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import free_port, start_reference_etcd
 
 PASSWORD = "not in any log"
 AUTO_JOIN = "--auto-join"
@@ -41,7 +41,7 @@ class Machine:
         self.log_offset = len(self.log) if self.running else 0
         urls = [f"--{flag}-client-urls={self.client_url}" for flag in ("listen", "advertise")]
         urls += [f"--{flag}-peer-urls={self.peer_url}" for flag in ("listen", "initial-advertise")]
-        self.running = start_reference_etcd(
+        self.running = start_etcd(
             self.site.folder,
             name=self.name,
             initial_cluster=",".join(f"{each.name}={each.peer_url}" for each in self.site.machines[: self.site.listed]),

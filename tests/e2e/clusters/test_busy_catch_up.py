@@ -11,9 +11,9 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from etcdkit.base.errors import EtcdError
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference_cluster import start_reference_cluster
 
 RIVALS_PER_CORE = int(os.environ.get("ETCDKIT_RIVALS", "10"))
 KEYS, VALUE_BYTES = 1300, 100_000
@@ -36,7 +36,7 @@ def busy_cores():
 @pytest.mark.skipif("ETCDKIT_CLUSTER_ROUNDS" not in os.environ, reason="it takes all cores: `make campaign` runs it")
 def test_a_starved_follower_needs_only_one_snapshot(tmp_path):
     ours = [ours_binary("etcd")] * 3
-    with start_reference_cluster(tmp_path, 3, binaries=ours, flags=SHORT_LOG + NO_ELECTIONS) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=ours, flags=SHORT_LOG + NO_ELECTIONS) as cluster:
         leader = cluster.leader()
         follower = next(member for member in cluster.members if member is not leader)
         follower.stop()

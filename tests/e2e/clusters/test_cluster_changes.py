@@ -10,10 +10,10 @@ from typing import Any, Final
 
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
+from tests.harness import free_port, start_etcd
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import free_port, start_reference_etcd
-from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 # Where a stop waits for something in vain it gives up only after this (embed.etcd).
 WAITING_IN_VAIN: Final = "the disk did not finish in time"
@@ -21,7 +21,7 @@ LEARNER_REFUSED: Final = (14, "etcdserver: rpc not supported for learner")
 
 
 def start_ours(folder: Path, size: int) -> RunningCluster:
-    return start_reference_cluster(folder, size, binaries=[ours_binary("etcd")] * size)
+    return start_etcd_cluster(folder, size, binaries=[ours_binary("etcd")] * size)
 
 
 def log_of(path: Path) -> list[dict[str, Any]]:
@@ -73,7 +73,7 @@ def test_a_start_without_a_quorum_ends_when_it_is_asked_to(tmp_path: Path) -> No
     """It waits for the others, and a signal is answered all the same."""
     client, peer = free_port(), free_port()
     absent = f"default=http://127.0.0.1:{peer},m1=http://127.0.0.1:1,m2=http://127.0.0.1:2"
-    with start_reference_etcd(
+    with start_etcd(
         tmp_path,
         client_port=client,
         peer_port=peer,

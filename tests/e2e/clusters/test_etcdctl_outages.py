@@ -18,10 +18,10 @@ from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
 from etcdkit.testing import EtcdCluster
 from tests.e2e.followers import Follower
+from tests.harness import clean_environment
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment
-from tests.reference_cluster import start_reference_cluster
 
 INTERRUPTED = b"watch is interrupted (etcdserver: no leader); retrying\n"
 RESUMED = b"watch has resumed\n"
@@ -46,7 +46,7 @@ def read_event(watch):
 
 
 def test_a_watch_says_once_that_there_is_no_leader_and_goes_on(tmp_path):
-    with start_reference_cluster(tmp_path, 2, binaries=[ours_binary("etcd")] * 2) as cluster, ExitStack() as stack:
+    with start_etcd_cluster(tmp_path, 2, binaries=[ours_binary("etcd")] * 2) as cluster, ExitStack() as stack:
         near, far = cluster.members
         cluster.ctl("put", "key", "before")
         early = start_watch(stack, near, "key", "--rev=1")
@@ -92,7 +92,7 @@ def wait_line(pipe, text):
 
 
 def test_commands_say_why_they_cannot_reconnect_and_go_on(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, ExitStack() as stack:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, ExitStack() as stack:
         (member,) = cluster.members
         cluster.ctl("put", "key/1", "before")
         port = stack.enter_context(socket.socket())
@@ -118,7 +118,7 @@ def test_commands_say_why_they_cannot_reconnect_and_go_on(tmp_path):
 
 
 def test_a_keep_alive_ends_after_its_ttl_and_outlasts_a_shorter_outage(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, ExitStack() as stack:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, ExitStack() as stack:
         (member,) = cluster.members
         words = "lease", "keep-alive", f"--command-timeout={PATIENCE_SECONDS}s"
         long = cluster.ctl("lease", "grant", "600").split()[1]
@@ -174,7 +174,7 @@ def test_the_dashboard_names_why_it_cannot_connect():
 
 
 def test_snapshot_save_says_why_it_waits_and_goes_on(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, ExitStack() as stack:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster, ExitStack() as stack:
         (member,) = cluster.members
         member.stop()
         save = start(stack, member, "snapshot", "save", tmp_path / "copy.db")
@@ -187,7 +187,7 @@ def test_snapshot_save_says_why_it_waits_and_goes_on(tmp_path):
 @pytest.mark.parametrize(("scheme", "cause"), [("http", b"write https://"), ("https", b"unknown authority")])
 def test_commands_name_a_wrong_scheme_and_a_missing_certificate(tmp_path, scheme, cause):
     binaries = [ours_binary("etcd")]
-    with start_reference_cluster(tmp_path, 1, binaries=binaries, tls=True) as cluster, ExitStack() as stack:
+    with start_etcd_cluster(tmp_path, 1, binaries=binaries, tls=True) as cluster, ExitStack() as stack:
         member = SimpleNamespace(endpoint=f"{scheme}://{cluster.members[0].endpoint.rpartition('/')[2]}")
         # One for each kind of client: without a time limit, asynchronous, and with a limit that this call ignores.
         commands = f"snapshot save {tmp_path}/copy.db", "lock name", "lease timetolive 1"

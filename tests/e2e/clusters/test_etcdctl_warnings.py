@@ -10,16 +10,16 @@ from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run
 from etcdkit.client.core.failure import timeout_error
 from etcdkit.client.rpc.client import RpcClient
+from tests.harness import free_port
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import free_port
-from tests.reference_cluster import start_reference_cluster
 
 
 @pytest.fixture
 def start(tmp_path):
     def start(size, *flags):
-        return start_reference_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=flags, steady=True)
+        return start_etcd_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=flags, steady=True)
 
     return start
 

@@ -7,16 +7,19 @@ import sys
 import pytest
 
 from etcdkit.base.errors import EtcdError
+from tests.harness import read_page
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
-from tests.reference import read_page
-from tests.reference_cluster import start_reference_cluster
+from tests.reference import reference_binary
 from tests.small_disk import MIB
 
 
 def test_tls_and_a_password_hold_for_ours_and_the_real_one_and_after_a_restart(tmp_path):
-    with start_reference_cluster(tmp_path, 2, binaries=[ours_binary("etcd")], tls=True, password="secret") as cluster:
+    with start_etcd_cluster(
+        tmp_path, 2, binaries=[ours_binary("etcd"), reference_binary("etcd")], tls=True, password="secret"
+    ) as cluster:
         # One endpoint at a time: 3.5.1 rejects the tokens of later versions, and so ours.
         timeouts = [f"--{kind}-timeout={PATIENCE_SECONDS}s" for kind in ("dial", "command")]
         for member in cluster.members:
@@ -33,7 +36,7 @@ def test_tls_and_a_password_hold_for_ours_and_the_real_one_and_after_a_restart(t
 
 
 def test_a_hung_member_takes_connections_answers_nothing_and_is_stopped(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], hung="m0") as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], hung="m0") as cluster:
         running = cluster.members[0].running
         socket.create_connection(("127.0.0.1", running.port)).close()
         with pytest.raises(TimeoutError):
@@ -43,7 +46,7 @@ def test_a_hung_member_takes_connections_answers_nothing_and_is_stopped(tmp_path
 
 
 def test_a_small_disk_has_the_data_and_ends_with_the_cluster(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], small_disk=("m0", 100 * MIB)) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], small_disk=("m0", 100 * MIB)) as cluster:
         assert "db" in {path.name for path in cluster.disk.path.rglob("*")}
         assert cluster.disk.free_bytes < 100 * MIB - 64_000_000, "the log has reserved its space, as shipped"
 
@@ -51,7 +54,7 @@ def test_a_small_disk_has_the_data_and_ends_with_the_cluster(tmp_path):
 
 
 def test_a_member_that_ends_by_itself_is_noticed(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
         member = cluster.members[0]
         member.check_alive()
         member.running.process.kill()

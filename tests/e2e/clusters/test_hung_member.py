@@ -10,9 +10,9 @@ from etcdkit import Client, EtcdError
 from etcdkit.client.rpc import RpcClient
 from tests.e2e.followers import Follower
 from tests.e2e.python_followers import FollowerThread
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 PINGS: Final = ("--keepalive-time=200ms", "--keepalive-timeout=500ms")
 
@@ -21,7 +21,7 @@ def test_watches_and_keep_alives_go_on_at_another_member(tmp_path: Path) -> None
     flags = ("--grpc-keepalive-min-time=50ms",)
     ours = ours_binary("etcd")
     with ExitStack() as stack:
-        cluster = stack.enter_context(start_reference_cluster(tmp_path, 3, binaries=[ours] * 3, flags=flags))
+        cluster = stack.enter_context(start_etcd_cluster(tmp_path, 3, binaries=[ours] * 3, flags=flags))
         leader = cluster.leader()
         cluster.members.sort(key=lambda member: member is not leader)  # Clients begin with the first endpoint.
         other = stack.enter_context(RpcClient([cluster.members[1].endpoint], command_timeout=PATIENCE_SECONDS))

@@ -18,11 +18,12 @@ from etcdkit.base.log import close_logger
 from etcdkit.cli.etcd.start import EarlyExit, prepare
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as pb
+from tests.harness import clean_environment, free_port, read_page
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
-from tests.reference import clean_environment, free_port, read_page, reference_binary
-from tests.reference_cluster import RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 OURS = ours_binary("etcd")
 IN_USE = "has no effect, because the cluster has been in use; authentication is off"
@@ -46,7 +47,7 @@ def plan_cluster(folder, *programs):
 
 
 def start_one(folder, flags):
-    return start_reference_cluster(folder, 1, binaries=[OURS], flags=flags)
+    return start_etcd_cluster(folder, 1, binaries=[OURS], flags=flags)
 
 
 def read_as_root(member, password):
@@ -158,7 +159,7 @@ def test_a_member_that_waits_answers_only_monitors(tmp_path):
 
 
 def test_with_authentication_on_the_peer_port_answers_without_a_quorum(tmp_path):
-    with plan_cluster(tmp_path, (OURS, flags_for(tmp_path, "secret")), (None, [])) as cluster:
+    with plan_cluster(tmp_path, (OURS, flags_for(tmp_path, "secret")), (reference_binary("etcd"), [])) as cluster:
         member, other = cluster.members
         other.start(wait=False)
         member.start()
@@ -178,7 +179,9 @@ def test_with_authentication_on_the_peer_port_answers_without_a_quorum(tmp_path)
 
 
 def test_a_member_takes_over_from_an_upstream_leader(tmp_path):
-    with plan_cluster(tmp_path, (None, []), (None, []), (OURS, flags_for(tmp_path, "secret"))) as cluster:
+    with plan_cluster(
+        tmp_path, (reference_binary("etcd"), []), (reference_binary("etcd"), []), (OURS, flags_for(tmp_path, "secret"))
+    ) as cluster:
         *upstream, ours = cluster.members
         for member in upstream:
             member.start(wait=False)
@@ -249,7 +252,11 @@ def test_a_cluster_with_v2_keys_is_told_how_to_keep_them(tmp_path):
 )
 def test_a_restored_cluster_is_not_changed(tmp_path, has_flag, commands, stays_open):
     flags, backup = flags_for(tmp_path, "secret"), tmp_path / "backup.db"
-    with start_one(tmp_path, flags) if has_flag else start_reference_cluster(tmp_path, 1) as cluster:
+    with (
+        start_one(tmp_path, flags)
+        if has_flag
+        else start_etcd_cluster(tmp_path, 1, binaries=[reference_binary("etcd")]) as cluster
+    ):
         (member,) = cluster.members
         for command in [*commands, f"snapshot save {backup}"]:
             cluster.ctl(*command.split())
@@ -299,7 +306,7 @@ def test_a_configuration_file_does_not_hide_the_setting(tmp_path, capfd, flags, 
 
 
 def test_a_password_that_is_lost_before_it_was_set_stops_the_member(tmp_path):
-    with plan_cluster(tmp_path, (OURS, flags_for(tmp_path, "secret")), (None, [])) as cluster:
+    with plan_cluster(tmp_path, (OURS, flags_for(tmp_path, "secret")), (reference_binary("etcd"), [])) as cluster:
         member, other = cluster.members
         member.start(wait=False)
         wait_until(lambda: member.count("added member"))

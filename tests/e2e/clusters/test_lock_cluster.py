@@ -8,12 +8,12 @@ from etcdkit.pb import v3lock_pb2
 from tests.compat import queues
 from tests.compat.both import Client
 from tests.compat.queues import ask, granted, outcome, start, wait_keys
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
-from tests.reference_cluster import start_reference_cluster
 
 
 def test_a_lock_goes_round_the_members_and_outlives_one(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
         clients = [Client(member.endpoint) for member in cluster.members]
         leases = [granted(clients[number % 3], 100 + number) for number in range(6)]
         calls = []

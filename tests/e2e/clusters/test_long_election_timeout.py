@@ -5,9 +5,9 @@ from contextlib import ExitStack
 
 from etcdkit.server.datadir.record import RecordFile
 from tests.e2e.repairs import diverge, put_keys, start_cluster
+from tests.harness import free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port, start_reference_etcd
 
 
 def test_a_founder_does_not_wait_that_long_for_the_others(tmp_path):
@@ -16,7 +16,7 @@ def test_a_founder_does_not_wait_that_long_for_the_others(tmp_path):
         count = int(PATIENCE_SECONDS / election_seconds) + 1
         silent = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
         ports = [own_port, *(each.getsockname()[1] for each in silent)]
-        member = start_reference_etcd(
+        member = start_etcd(
             tmp_path,
             binary=ours_binary("etcd"),
             name=f"m{own_port}",

@@ -8,10 +8,10 @@ import pytest
 
 from etcdkit import EtcdError
 from tests.clients.machine import released_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
 from tests.reference import reference_binary
-from tests.reference_cluster import start_reference_cluster
 
 SHORT_LOG = ("--experimental-snapshot-catchup-entries=5",)
 PROGRAMS = {
@@ -27,7 +27,7 @@ def open_cluster(tmp_path, senders, receiver):
     """The last of three members is the receiver."""
     binaries = [PROGRAMS[name]() for name in (senders, senders, receiver)]
     flags = [SHORT_LOG, SHORT_LOG, ()]
-    with start_reference_cluster(
+    with start_etcd_cluster(
         tmp_path, 3, binaries=binaries, own_flags=flags, tls=True, password="secret", steady=True
     ) as cluster:
         yield cluster

@@ -15,10 +15,11 @@ from tests.browser import Browser, Page
 from tests.clients.machine import find_program, need
 from tests.dashboard_data import fill
 from tests.e2e import dashboard_walk as walk
+from tests.harness import clean_environment, start_etcd
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patient_client import patient_client
-from tests.reference import clean_environment, start_reference_etcd
-from tests.reference_cluster import RunningCluster, start_reference_cluster
+from tests.reference import reference_binary
 
 
 @pytest.fixture
@@ -41,7 +42,7 @@ def lent(endpoints: str, *flags: str) -> Iterator[str]:
 
 
 def test_each_view(tmp_path: Path, browser: Browser) -> None:
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as etcd, patient_client([etcd.endpoint]) as client:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as etcd, patient_client([etcd.endpoint]) as client:
         fill(client)
         page = browser.open(f"{etcd.client_url}/dashboard/")
         page.wait_text("Healthy: single voter")
@@ -54,8 +55,8 @@ def test_each_view(tmp_path: Path, browser: Browser) -> None:
 
 @pytest.mark.parametrize("whose", ["ours", "real"])
 def test_v2_keys_are_pointed_out(tmp_path, browser, whose):
-    binary = ours_binary("etcd") if whose == "ours" else None
-    with start_reference_etcd(tmp_path, binary=binary, flags=["--enable-v2"]) as etcd, lent(etcd.endpoint) as address:
+    binary = ours_binary("etcd") if whose == "ours" else reference_binary("etcd")
+    with start_etcd(tmp_path, binary=binary, flags=["--enable-v2"]) as etcd, lent(etcd.endpoint) as address:
         page = browser.open(f"{etcd.client_url}/dashboard/" if whose == "ours" else address)
         page.wait_text("Healthy:")
         assert walk.call(page, "api", "ask", "v2") == {"has_keys": False}
@@ -84,7 +85,7 @@ window.fetch = async (...given) => {
 
 
 def test_a_member_is_shown_with_its_id_and_a_slow_disk(tmp_path, browser):
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as etcd, patient_client([etcd.endpoint]) as client:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as etcd, patient_client([etcd.endpoint]) as client:
         page = browser.open(f"{etcd.client_url}/dashboard/")
         page.wait_text(f"{client.maintenance.status().header.member_id:x}")
 
@@ -102,7 +103,7 @@ def enable_auth(endpoint):
 
 
 def test_users_and_roles_are_made_and_used(tmp_path, browser):
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--bcrypt-cost=4"]) as etcd:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--bcrypt-cost=4"]) as etcd:
         with patient_client([etcd.endpoint]) as client:
             fill(client)
         page = browser.open(f"{etcd.client_url}/dashboard/")
@@ -130,7 +131,7 @@ def test_users_and_roles_are_made_and_used(tmp_path, browser):
 
 
 def test_users_and_roles_of_the_real_etcd(tmp_path, browser):
-    with start_reference_etcd(tmp_path) as etcd:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as etcd:
         with patient_client([etcd.endpoint]) as client:
             fill(client)
         with lent(etcd.endpoint) as address:
@@ -145,8 +146,8 @@ def test_users_and_roles_of_the_real_etcd(tmp_path, browser):
 @pytest.mark.parametrize("whose", ["ours", "real"])
 def test_each_action_while_a_member_dies(tmp_path: Path, browser: Browser, whose: str) -> None:
     """Members of ours serve the page themselves; etcd 3.5.1 gets it from etcdctl."""
-    binaries = [ours_binary("etcd")] * 3 if whose == "ours" else ()
-    with start_reference_cluster(tmp_path, 3, binaries=binaries) as cluster:
+    binaries = [ours_binary("etcd") if whose == "ours" else reference_binary("etcd")] * 3
+    with start_etcd_cluster(tmp_path, 3, binaries=binaries) as cluster:
         if whose == "ours":
             walk_all(f"{cluster.members[0].client_url}/dashboard/", cluster, browser)
             return
@@ -177,7 +178,7 @@ def walk_all(address: str, cluster: RunningCluster, browser: Browser) -> None:
 @pytest.mark.parametrize("whose", ["ours", "real"])
 def test_roles_decide(tmp_path: Path, browser: Browser, whose: str) -> None:
     """Root sees everything, a user who may read one prefix sees that, and nobody without a login sees anything."""
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd") if whose == "ours" else None) as etcd:
+    with start_etcd(tmp_path, binary=ours_binary("etcd") if whose == "ours" else reference_binary("etcd")) as etcd:
         ctl = [str(ours_binary("etcdctl")), f"--endpoints={etcd.endpoint}"]
         with patient_client([etcd.endpoint]) as client:
             fill(client)
@@ -240,5 +241,5 @@ def see_as(user: str, page: Page) -> None:
 
 
 def test_a_member_on_h2_is_marked(tmp_path, browser):
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), environment={"ETCDKIT_HTTP2": "h2"}) as etcd:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), environment={"ETCDKIT_HTTP2": "h2"}) as etcd:
         browser.open(f"{etcd.client_url}/dashboard/").wait_text("slow build (h2)")

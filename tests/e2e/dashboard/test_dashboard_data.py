@@ -10,9 +10,9 @@ import pytest
 from tests.browser import Browser
 from tests.clients.machine import find_program, need
 from tests.e2e import dashboard_walk as walk
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patient_client import patient_client
-from tests.reference import start_reference_etcd
 
 RELEASED_EXPORT = Path(__file__).with_name("dashboard_export.jsonl")
 EXPORTED = {b"/i/crlf": b"a=1\r\n", b"/i/empty": b"", b"/i/leased": b"x", b"/i/\xff\0": b"\0\xfe\xff"}
@@ -24,7 +24,7 @@ def running(tmp_path_factory):
     folder = tmp_path_factory.mktemp("dashboard")
     # Fewer operations than the page puts into one transaction.
     with (
-        start_reference_etcd(folder, binary=ours_binary("etcd"), flags=["--max-txn-ops=64"]) as etcd,
+        start_etcd(folder, binary=ours_binary("etcd"), flags=["--max-txn-ops=64"]) as etcd,
         patient_client([etcd.endpoint]) as client,
         Browser(program, folder) as browser,
     ):

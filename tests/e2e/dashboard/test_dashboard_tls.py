@@ -12,10 +12,11 @@ import pytest
 from etcdkit.base.version import RELEASE
 from tests.compat.security.test_tls_cluster_real import wait_printed
 from tests.e2e.dashboard.test_dashboard import lent
+from tests.harness import clean_environment
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment
-from tests.reference_cluster import start_reference_cluster
+from tests.reference import reference_binary
 
 pytestmark = pytest.mark.needs("curl")
 
@@ -42,7 +43,13 @@ def ask_once(address: str, secret: str, *options: str) -> Any:
 
 
 def test_all_members_are_reached(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 2, tls=True, steady=True) as cluster:
+    with start_etcd_cluster(
+        tmp_path,
+        3,
+        binaries=[ours_binary("etcd"), ours_binary("etcd"), reference_binary("etcd")],
+        tls=True,
+        steady=True,
+    ) as cluster:
         for member in cluster.members:
             wait_printed(cluster, member, "OK\n", "put", "a", "b")
         authority = cluster.tls.authority

@@ -16,9 +16,9 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.e2e.slow_disk import slow_disk
+from tests.harness import EtcdProcess, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
 ROUNDS = int(os.environ.get("ETCDKIT_CRASH_ROUNDS", "30"))
 WRITERS = 4
@@ -75,8 +75,8 @@ def _write(endpoint: str, ledger: Ledger, prefix: bytes, seed: int) -> None:
         channel.close()
 
 
-def _start(tmp_path: Path, ports: tuple[int, int]) -> RunningEtcd:
-    return start_reference_etcd(
+def _start(tmp_path: Path, ports: tuple[int, int]) -> EtcdProcess:
+    return start_etcd(
         tmp_path,
         client_port=ports[0],
         peer_port=ports[1],

@@ -15,9 +15,9 @@ import pytest
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.e2e.writers import Ledger, Writers
+from tests.harness import EtcdProcess, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
 MIB: Final = 1 << 20
 # The store then writes nothing while a test lasts: what fails is the log.
@@ -32,11 +32,9 @@ class Home:
         self._folder = folder
         self._ports = free_port(), free_port()
 
-    def start(self, *flags: str) -> RunningEtcd:
+    def start(self, *flags: str) -> EtcdProcess:
         client, peer = self._ports
-        return start_reference_etcd(
-            self._folder, client_port=client, peer_port=peer, binary=ours_binary("etcd"), flags=flags
-        )
+        return start_etcd(self._folder, client_port=client, peer_port=peer, binary=ours_binary("etcd"), flags=flags)
 
     def last_words(self) -> dict[str, Any]:
         """The last line of the log."""
@@ -44,16 +42,16 @@ class Home:
         return words
 
 
-def refuse_writes_beyond(server: RunningEtcd, offset: int) -> None:
+def refuse_writes_beyond(server: EtcdProcess, offset: int) -> None:
     """From now on no file of this member grows beyond `offset` bytes, nor is one changed there."""
     resource.prlimit(server.pid, resource.RLIMIT_FSIZE, (offset, offset))
 
 
-def store_bytes(server: RunningEtcd) -> int:
+def store_bytes(server: EtcdProcess) -> int:
     return max(path.stat().st_size for path in server.data_dir.rglob("db"))
 
 
-def check_end_and_recovery(home: Home, server: RunningEtcd, ledger: Ledger, reason: str) -> None:
+def check_end_and_recovery(home: Home, server: EtcdProcess, ledger: Ledger, reason: str) -> None:
     """The member has ended by itself, saying why; a new one has all that was acknowledged, and serves."""
     assert server.process.wait(PATIENCE_SECONDS) == 1
     assert home.last_words()["level"] == "fatal"

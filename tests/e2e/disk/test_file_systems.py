@@ -5,16 +5,16 @@ import subprocess
 
 import pytest
 
+from tests.harness import clean_environment, free_port, member_flags
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, free_port, member_flags
-from tests.reference_cluster import start_reference_cluster
 from tests.small_disk import MIB, small_disk
 from tests.syscall_filter import filtered
 
 
 def start_with_wal_dir(folder, wal_dir):
-    return start_reference_cluster(folder, 1, binaries=[ours_binary("etcd")], flags=[f"--wal-dir={wal_dir}"])
+    return start_etcd_cluster(folder, 1, binaries=[ours_binary("etcd")], flags=[f"--wal-dir={wal_dir}"])
 
 
 def test_the_wal_dir_may_be_a_mount_point(tmp_path):

@@ -9,9 +9,9 @@ import pytest
 
 import etcdkit
 from tests.clients.machine import released_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 MIB = 1 << 20
 VALUE = b"x" * 500
@@ -19,7 +19,7 @@ FLAGS = (f"--quota-backend-bytes={8 * MIB}", "--snapshot-count=20", "--experimen
 
 
 def start_cluster(tmp_path, size):
-    return start_reference_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=FLAGS, steady=True)
+    return start_etcd_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=FLAGS, steady=True)
 
 
 def fill(member):

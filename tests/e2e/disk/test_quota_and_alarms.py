@@ -12,9 +12,9 @@ from typing import Any, Final
 from etcdkit.base.errors import RESOURCE_EXHAUSTED
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, Starter, run_restarting
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import RunningEtcd, start_reference_etcd
 
 QUOTA_BYTES: Final = 4 * 1024 * 1024
 PUTS_MAX: Final = 200
@@ -45,7 +45,7 @@ def fill(client: Client) -> tuple[int, str]:
     raise AssertionError("the quota was never reached")
 
 
-def health(server: RunningEtcd) -> tuple[int, bytes]:
+def health(server: EtcdProcess) -> tuple[int, bytes]:
     host, _, port = server.endpoint.rpartition(":")
     connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE_SECONDS)
     try:
@@ -56,7 +56,7 @@ def health(server: RunningEtcd) -> tuple[int, bytes]:
         connection.close()
 
 
-def wait_for_an_answer(server: RunningEtcd) -> None:
+def wait_for_an_answer(server: EtcdProcess) -> None:
     """A member with an alarm serves, though it never calls itself healthy."""
     wait_until(lambda: health(server)[0] == 503, ignoring=OSError, needs=server.process)
 
@@ -136,7 +136,7 @@ def test_transactions_that_take_no_room_always_pass(tmp_path: Path) -> None:
     delete.success.add().request_delete_range.key = b"fill/0"
     flags = [f"--quota-backend-bytes={QUOTA_BYTES}"]
     with (
-        start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as server,
+        start_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as server,
         Client(server.endpoint) as client,
     ):
         assert fill(client) == NO_SPACE

@@ -10,17 +10,17 @@ from etcdkit.base.errors import NoSpace
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.schema import meta
+from tests.harness import free_port
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference import free_port
-from tests.reference_cluster import start_reference_cluster
 
 HOURLY = "--backend-batch-interval=1h"
 MB = 1_000_000
 
 
 def start(tmp_path, size, *flags):
-    return start_reference_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=flags)
+    return start_etcd_cluster(tmp_path, size, binaries=[ours_binary("etcd")] * size, flags=flags)
 
 
 def read_stored(member, bucket):

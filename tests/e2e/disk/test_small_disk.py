@@ -18,10 +18,10 @@ import pytest
 from etcdkit import Client, EtcdError
 from etcdkit.server.bootstrap.from_snapshot import check_digest
 from tests.e2e.writers import Ledger
+from tests.harness import start_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import start_reference_etcd
-from tests.reference_cluster import start_reference_cluster
 from tests.small_disk import MIB, small_disk
 from tests.unit.storage.stored import read_consistent_index
 
@@ -92,7 +92,7 @@ def filled_member(tmp_path, *flags, on_disk="m0"):
     """Yield a cluster of one, a client and the small disk, which belongs to the member named `on_disk`."""
     ours, disk = ours_binary("etcd"), (on_disk, DISK_BYTES)
     with (
-        start_reference_cluster(tmp_path, 1, binaries=[ours], flags=flags, small_disk=disk) as cluster,
+        start_etcd_cluster(tmp_path, 1, binaries=[ours], flags=flags, small_disk=disk) as cluster,
         Client(cluster.endpoints, timeout=PATIENCE_SECONDS) as client,
     ):
         fill(client, cluster.members[0])
@@ -184,7 +184,7 @@ def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_p
 def test_a_start_on_a_full_disk_names_the_disk(tmp_path):
     with small_disk(tmp_path / "disk", DISK_BYTES) as disk:
         disk.leave_free(MIB)
-        member = start_reference_etcd(tmp_path, data_dir=disk.path / "data", binary=ours_binary("etcd"), wait=False)
+        member = start_etcd(tmp_path, data_dir=disk.path / "data", binary=ours_binary("etcd"), wait=False)
         with member:
             assert member.process.wait(PATIENCE_SECONDS) == 1
         assert disk.large_files() == []

@@ -6,9 +6,9 @@ import pytest
 
 from etcdkit.base.errors import NoSpace
 from etcdkit.client.rpc.client import RpcClient
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 PAGE = resource.getpagesize()
 
@@ -16,7 +16,7 @@ PAGE = resource.getpagesize()
 def test_small_puts_are_taken_after_compaction_defragmentation_and_disarming(tmp_path):
     flags = [f"--quota-backend-bytes={13 * PAGE}", "--backend-batch-limit=1"]
     with (
-        start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=flags) as cluster,
+        start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=flags) as cluster,
         RpcClient([cluster.members[0].endpoint], command_timeout=PATIENCE_SECONDS) as client,
     ):
         client.kv.put(b"small", bytes(64))

@@ -17,9 +17,9 @@ from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.wal.directory import FIRST_SEGMENT
 from etcdkit.transport.grpc.blocking import BlockingChannel
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 ROUNDS = int(os.environ.get("ETCDKIT_TAIL_ROUNDS", "1"))
 LOGS = os.environ.get("ETCDKIT_TAIL_LOGS")
@@ -32,7 +32,7 @@ UNCOMMITTED_PUTS = 25
 def cluster(tmp_path, seed):
     # With snapshots, a restart may begin to read in the second segment.
     flags = ["--snapshot-count=10"] if seed % 3 == 2 else []
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, flags=flags) as running:
+    with start_etcd_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, flags=flags) as running:
         yield running
     if LOGS:
         for member in running.members:

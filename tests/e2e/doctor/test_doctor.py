@@ -32,9 +32,9 @@ from tests.certificates import Authority
 from tests.clients.machine import go_etcd
 from tests.e2e.diverged_store import replace_in_store
 from tests.e2e.slow_disk import slow_disk
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import start_reference_etcd
 
 # What holds for every cluster of a test, unless the test is about it.
 USUAL = "--skip=authentication"
@@ -247,7 +247,7 @@ def test_certificates_are_logged_exported_and_checked_as_they_are_replaced(tmp_p
     flags += [f"--listen-client-urls={url}", f"--advertise-client-urls={url}"]
     target = Target([url], ca=str(authority.cert))
     mine = (f"--cert={own.cert}", f"--key={own.key}")
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags, wait=False):
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags, wait=False):
         # Before the member serves, only the certificate of its port is seen.
         once = {"until": lambda found: found["working_voters"] == 1 and is_complete(found)}
         found = report(target, ["certificates"], only("certificates"), *mine, **once)["certificates"]
@@ -370,7 +370,7 @@ def test_a_learner_is_not_taken_for_a_dead_cluster(tmp_path, executable):
     with EtcdServer(executable=executable) as server:
         done = ctl(server, "member", "add", "new", "--learner", f"--peer-urls=http://127.0.0.1:{port}", PATIENT)
         members = done.stdout.split('ETCD_INITIAL_CLUSTER="')[1].split('"')[0]
-        with start_reference_etcd(
+        with start_etcd(
             tmp_path,
             binary=executable or ours_binary("etcd"),
             name="new",
@@ -427,7 +427,7 @@ def test_keys_at_the_peer_port(tmp_path, executable):
     url = f"https://127.0.0.1:{free_port()}"
     flags = [*authority.issue("server").flags(), f"--trusted-ca-file={authority.cert}", "--client-cert-auth"]
     flags += [f"--listen-client-urls={url}", f"--advertise-client-urls={url}"]
-    with start_reference_etcd(tmp_path, binary=executable or ours_binary("etcd"), flags=flags, wait=False):
+    with start_etcd(tmp_path, binary=executable or ours_binary("etcd"), flags=flags, wait=False):
         mine = (f"--cert={own.cert}", f"--key={own.key}")
         expected = ["authentication"] if executable else []  # ours refuses clients there
         found = report(Target([url], ca=str(authority.cert)), expected, only("authentication"), *mine)

@@ -11,10 +11,10 @@ from etcdkit.testing.target import Target
 from tests.e2e.client.test_shared_client_url import verdict_of_etcdctl
 from tests.e2e.doctor.test_doctor import PATIENT, SPEED, ctl, executable, grpc_proxy, only, put_many, report  # noqa: F401
 from tests.e2e.doctor.test_doctor_advice import connect, examine, restart
+from tests.harness import free_port
+from tests.harness_cluster import STEADY_FLAG, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import free_port
-from tests.reference_cluster import STEADY_FLAG, start_reference_cluster
 from tests.soak.health import watching_health
 
 ABOUT_MEMBERS = only("quorum", "commits", "agreement", "members")
@@ -116,5 +116,5 @@ def test_a_rolling_restart_with_tls_and_a_password(tmp_path):
                 await asyncio.to_thread(member.wait_until_healthy)
 
     binaries = [ours_binary("etcd")] * 3
-    with start_reference_cluster(tmp_path, 3, binaries=binaries, tls=True, password="a", steady=True) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=binaries, tls=True, password="a", steady=True) as cluster:
         asyncio.run(restart_all())

@@ -29,9 +29,9 @@ from tests.e2e.diverged_store import replace_in_store
 from tests.e2e.doctor.test_doctor import PATIENT, ctl, only
 from tests.e2e.doctor.test_doctor_advice import add_flags, flags_in, paste, restart
 from tests.e2e.slow_disk import changing_disk, set_sync_ms
+from tests.harness_cluster import STEADY_FLAG
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import STEADY_FLAG
 
 # Doctor waits this long for each member that is down. On a busy machine it is asked again.
 HASTY_SECONDS = 2

@@ -3,15 +3,15 @@
 from etcdkit.testing import EtcdServer
 from etcdkit.testing.ports import free_port
 from tests.e2e.doctor.test_doctor import PATIENT, ctl, is_complete, only, report
+from tests.harness import start_etcd
 from tests.ours import ours_binary
-from tests.reference import start_reference_etcd
 
 
 def test_a_single_voter_is_not_told_to_promote_its_standby(tmp_path):
     port = free_port()
     with EtcdServer() as server:
         done = ctl(server, "member", "add", "standby", "--learner", f"--peer-urls=http://127.0.0.1:{port}", PATIENT)
-        with start_reference_etcd(
+        with start_etcd(
             tmp_path,
             binary=ours_binary("etcd"),
             name="standby",

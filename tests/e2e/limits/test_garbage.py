@@ -17,9 +17,9 @@ import pytest
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb import v3election_pb2, v3lock_pb2
 from tests.e2e.limits.test_memory_budget import LIST, LIST_JSON, MIB, post
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 from tests.unit.transport import wire
 from tests.unit.transport.pair import IS_SERVER_ON_H2
 
@@ -105,7 +105,7 @@ CALLS = {
 def cluster(tmp_path_factory):
     folder = tmp_path_factory.mktemp("garbage")
     environment = {"PYTHONPATH": str(Path(__file__).with_name("site")), "OBJECT_COUNTS": str(folder / "counts")}
-    with start_reference_cluster(
+    with start_etcd_cluster(
         folder, 1, binaries=[ours_binary("etcd")], flags=["--enable-v2"], environment=environment, tls=True
     ) as running:
         with running.client() as client:

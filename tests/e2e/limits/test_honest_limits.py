@@ -21,9 +21,9 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.tls.connection import HANDSHAKE_SECONDS
 from etcdkit.transport.tls.handshake_limiter import HANDSHAKES_MAX
 from tests.compat.mixed import move_leader
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import start_reference_cluster
 from tests.unit.transport import wire
 from tests.unit.transport.tls.secure import secure, settings_of
 
@@ -38,7 +38,7 @@ def cluster(tmp_path_factory):
     """Two members: while one is paused, all writes and linearizable reads wait."""
     folder, binaries = tmp_path_factory.mktemp("limits"), [ours_binary("etcd")] * 2
     flags = ["--election-timeout=10000", f"--memory-budget-bytes={128 * MIB}"]  # as in a container of 512 MiB
-    with start_reference_cluster(folder, 2, binaries=binaries, tls=True, flags=flags) as cluster:
+    with start_etcd_cluster(folder, 2, binaries=binaries, tls=True, flags=flags) as cluster:
         yield cluster
 
 

@@ -3,9 +3,9 @@
 from contextlib import closing
 
 from etcdkit.client.rpc.request import watch_request
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import start_reference_cluster
 from tests.soak.usage import MB, measure
 
 ROUNDS, KEYS, KEY_BYTES = 30, 20, 250_000
@@ -14,7 +14,7 @@ ROUNDS, KEYS, KEY_BYTES = 30, 20, 250_000
 def test_a_queue_of_long_keys_needs_little_memory(tmp_path):
     flags = [f"--memory-budget-bytes={64 * MB}"]
     with (
-        start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=flags) as cluster,
+        start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=flags) as cluster,
         cluster.client() as client,
         closing(client.watch(watch_request(b"queue/0/0/", range_end=b"queue/0/00"))) as watcher,
     ):

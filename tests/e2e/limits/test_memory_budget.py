@@ -14,10 +14,10 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
-from tests.reference import start_reference_etcd
 from tests.unit.transport import wire
 
 MIB = 1 << 20
@@ -31,7 +31,7 @@ STALLED = 'ended_streams_total{reason="stalled"}'
 def filled(tmp_path_factory):
     """Its keys have 20 MiB: more than the budget."""
     folder, flags = tmp_path_factory.mktemp("budget"), [f"--memory-budget-bytes={16 * MIB}", "--enable-v2"]
-    with start_reference_etcd(folder, binary=ours_binary("etcd"), flags=flags) as running:
+    with start_etcd(folder, binary=ours_binary("etcd"), flags=flags) as running:
         with patient_client([running.endpoint]) as client:
             for number in range(20):
                 client.kv.put(b"k%d" % number, bytes(MIB))

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
+from tests.harness import start_etcd
 from tests.ours import ours_binary
-from tests.reference import start_reference_etcd
 from tests.unit.transport import wire
 
 MAX_CONCURRENT_STREAMS: Final = 3
@@ -15,7 +15,7 @@ REFUSED_STREAM: Final = 7
 
 def test_the_third_stream_of_a_connection_that_may_have_two_is_refused(tmp_path: Path) -> None:
     flags = ["--max-concurrent-streams=2"]
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as server:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as server:
         with wire.connect(int(server.endpoint.rpartition(":")[2])) as connection:
             settings = wire.read_until(connection, wire.SETTINGS)[3]
             pairs = [settings[at : at + 6] for at in range(0, len(settings), 6)]

@@ -14,10 +14,10 @@ from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.watch.unsynced import STEP_BYTES_MAX
 from tests.e2e.member.test_range_stream import address_of, resident_bytes, stream_bytes_max
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_client
-from tests.reference import RunningEtcd, start_reference_etcd
 from tests.unit.transport import wire
 
 VALUES: Final = 64
@@ -31,9 +31,9 @@ MEMORY_BYTES_MAX: Final = stream_bytes_max(PLAN) + STEP_BYTES_MAX + PLAN.catchup
 
 
 @pytest.fixture
-def server(tmp_path: Path) -> Iterator[RunningEtcd]:
+def server(tmp_path: Path) -> Iterator[EtcdProcess]:
     flags = [f"--memory-budget-bytes={PLAN.budget_bytes}"]
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as running:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags) as running:
         with patient_client([running.endpoint]) as client:
             for number in range(VALUES):
                 client.kv.put(b"k%d" % number, bytes(VALUE_BYTES))
@@ -41,7 +41,7 @@ def server(tmp_path: Path) -> Iterator[RunningEtcd]:
 
 
 @pytest.mark.parametrize("start_revision", [2, 0])
-def test_streams_that_stall_cost_what_a_connection_may(server: RunningEtcd, start_revision: int) -> None:
+def test_streams_that_stall_cost_what_a_connection_may(server: EtcdProcess, start_revision: int) -> None:
     """Those that begin in the past, and those that are told of what happens now."""
     no_window = wire.frame(wire.SETTINGS, 0, 0, struct.pack(">HI", 4, 0))
     block = wire.request_fields(b"/etcdserverpb.Watch/Watch")
@@ -72,7 +72,7 @@ def test_streams_that_stall_cost_what_a_connection_may(server: RunningEtcd, star
         assert grown < MEMORY_BYTES_MAX, f"{grown / 1e6:.0f} MB for {STREAMS} streams"
 
 
-def test_streams_that_stall_do_not_starve_one_that_is_read(server: RunningEtcd) -> None:
+def test_streams_that_stall_do_not_starve_one_that_is_read(server: EtcdProcess) -> None:
     """All on one connection: what waits for the others is above what may wait there."""
     block = wire.request_fields(b"/etcdserverpb.Watch/Watch")
     healthy_id = 2 * STALLED + 1

@@ -15,10 +15,10 @@ from pathlib import Path
 
 from etcdkit import Client, EtcdError
 from tests.certificates import Authority
+from tests.harness import clean_environment
 from tests.name_server import NameServer
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment
 
 DOMAIN = "etcd.test"
 ANY_MEMBER = f"https://{DOMAIN}:2379"

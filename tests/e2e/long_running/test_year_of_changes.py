@@ -32,8 +32,9 @@ from tests.e2e.long_running.changing_cluster import (
     Process,
     url_of,
 )
+from tests.harness import clean_environment
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY, clean_environment
+from tests.reference import REPOSITORY
 
 ACCESS = {"user": LOGIN, "ca": CA, "cert": CERT, "key": KEY}
 FILES = f"--cacert={CA} --cert={CERT} --key={KEY}"

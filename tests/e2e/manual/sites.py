@@ -9,9 +9,10 @@ from pathlib import Path
 from tests.certificates import Authority
 from tests.e2e.hosts import Hosts
 from tests.e2e.installation import PATIENT
+from tests.harness import clean_environment
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY, clean_environment
+from tests.reference import REPOSITORY
 
 PAGE = REPOSITORY / "docs/deploy/two-sites.md"
 FIRST_SITE = ("a1", "a2", "a3")

@@ -24,9 +24,10 @@ import pytest
 from etcdkit import Client
 from tests.clients.machine import need
 from tests.compat.v2.test_v2_keys_real import find_etcd34
+from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY, RunningEtcd, clean_environment, free_port, start_reference_etcd
+from tests.reference import REPOSITORY
 
 pytestmark = pytest.mark.needs("curl")
 
@@ -63,7 +64,7 @@ class Program:
 class Examples:
     """The programs of one language, at one member."""
 
-    def __init__(self, language: str, member: RunningEtcd, folder: Path) -> None:
+    def __init__(self, language: str, member: EtcdProcess, folder: Path) -> None:
         self.language = language
         self.member = member
         self._folder = folder
@@ -110,7 +111,7 @@ class Examples:
             program.process.wait(PATIENCE_SECONDS)
 
 
-def ask(member: RunningEtcd, method: str, path: str, form: str = "", count: int = 1) -> str:
+def ask(member: EtcdProcess, method: str, path: str, form: str = "", count: int = 1) -> str:
     """Make a v2 request `count` times; return the last answer."""
     connection = http.client.HTTPConnection(member.endpoint, timeout=PATIENCE_SECONDS)
     for _ in range(count):
@@ -120,7 +121,7 @@ def ask(member: RunningEtcd, method: str, path: str, form: str = "", count: int 
     return body
 
 
-def forget_events(member: RunningEtcd) -> None:
+def forget_events(member: EtcdProcess) -> None:
     """Write more often than etcd remembers: 1000 times."""
     with ThreadPoolExecutor(10) as pool:
         for _ in range(10):
@@ -128,15 +129,15 @@ def forget_events(member: RunningEtcd) -> None:
 
 
 @pytest.fixture(scope="module")
-def ours(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    with start_reference_etcd(tmp_path_factory.mktemp("ours"), binary=ours_binary("etcd")) as member:
+def ours(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
+    with start_etcd(tmp_path_factory.mktemp("ours"), binary=ours_binary("etcd")) as member:
         yield member
 
 
 @pytest.fixture(scope="module")
-def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
+def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
     binary = need("etcd34", find_etcd34)
-    with start_reference_etcd(tmp_path_factory.mktemp("real"), binary=binary, flags=["--enable-v2"]) as member:
+    with start_etcd(tmp_path_factory.mktemp("real"), binary=binary, flags=["--enable-v2"]) as member:
         yield member
 
 

@@ -17,8 +17,9 @@ import pytest
 from tests.e2e.console import read_dialogue, type_commands
 from tests.e2e.manual.test_readme import ALONE
 from tests.e2e.page_blocks import Block, blocks_without_test
+from tests.harness import clean_environment
 from tests.ours import ours_binary
-from tests.reference import REPOSITORY, clean_environment
+from tests.reference import REPOSITORY
 
 pytestmark = pytest.mark.needs("namespaces", "curl")
 

@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.console import read_dialogue, type_commands
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
-from tests.reference import REPOSITORY, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import REPOSITORY, reference_binary
 
 TUTORIAL = "docs/start/tutorial.md"
 DEFAULT_ENDPOINT = "127.0.0.1:2379"
@@ -28,7 +29,7 @@ def test_the_first_dialogue_works_literally(tmp_path: Path, etcdctl: Path) -> No
     (block,) = _blocks("docs/start/getting-started.md")
     dialogue = read_dialogue(block)
     assert dialogue
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as server:
         environment = clean_environment({"ETCDCTL_ENDPOINTS": server.endpoint})
         environment["PATH"] = f"{etcdctl.parent}:{environment['PATH']}"
         answers, errors = type_commands(

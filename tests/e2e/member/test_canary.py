@@ -25,10 +25,10 @@ import pytest
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.auth_operations import Player, Seen, Step
+from tests.harness import clean_environment
+from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment
-from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 # There are snapshots, and requests would be logged as slow where that is done.
 FLAGS: Final = (
@@ -273,7 +273,7 @@ def test_no_secret_is_found_anywhere(tmp_path: Path, kind: str) -> None:
     secret.write_text(canaries.new() * 3)
     token_flag = "simple" if kind == "simple" else f"jwt,sign-method=HS256,priv-key={secret}"
     flags = (*FLAGS, f"--auth-token={token_flag}", f"--log-outputs=stderr,stdout,{members / 'more.log'}")
-    with start_reference_cluster(members, 3, binaries=[ours_binary("etcd")] * 3, flags=flags, steady=True) as cluster:
+    with start_etcd_cluster(members, 3, binaries=[ours_binary("etcd")] * 3, flags=flags, steady=True) as cluster:
         household = Household(cluster, canaries)
         try:
             household.move_in()

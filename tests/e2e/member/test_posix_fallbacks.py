@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness import read_page
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY, read_page
-from tests.reference_cluster import start_reference_cluster
+from tests.reference import REPOSITORY
 
 LIKE_MACOS = {"PYTHONPATH": str(Path(__file__).parent / "like_macos")}
 MINIMAL_PYTHON = {"PYTHONPATH": str(Path(__file__).parent / "minimal_python")}
@@ -41,7 +42,7 @@ def test_the_tests_of_the_fixtures_pass(tmp_path):
 @pytest.mark.parametrize("environment", [LIKE_MACOS, MINIMAL_PYTHON], ids=["macos", "minimal python"])
 def test_a_member_syncs_recovers_and_exports(tmp_path, environment):
     etcd = ours_binary("etcd")
-    with start_reference_cluster(tmp_path, 1, binaries=[etcd], environment=environment, tls=True) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[etcd], environment=environment, tls=True) as cluster:
         member = cluster.members[0]
         cluster.ctl("put", "key", "value")
         member.kill()

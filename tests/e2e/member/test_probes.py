@@ -11,10 +11,10 @@ import pytest
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.e2e.repairs import WAITING, break_store, put_keys, start_cluster, start_until
+from tests.harness import free_port, start_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import free_port, start_reference_etcd
-from tests.reference_cluster import start_reference_cluster
 
 READY: Final = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n"
 
@@ -30,7 +30,7 @@ def get(endpoint: str, path: str) -> tuple[int, str]:
 
 
 def test_one_that_is_well_and_then_corrupt(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server, Client(server.endpoint) as client:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as server, Client(server.endpoint) as client:
         assert get(server.endpoint, "/readyz?verbose") == (200, READY)
         assert get(server.endpoint, "/livez?verbose") == (200, "[+]serializable_read ok\nok\n")
         for path in (
@@ -64,7 +64,7 @@ def wait_ok(endpoint: str, path: str) -> None:
 
 
 def test_one_without_a_majority_lives_and_is_not_ready(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 2, binaries=[ours_binary("etcd")] * 2) as cluster:
+    with start_etcd_cluster(tmp_path, 2, binaries=[ours_binary("etcd")] * 2) as cluster:
         left, killed = cluster.members
         wait_ok(left.endpoint, "/readyz")
         killed.kill()
@@ -76,7 +76,7 @@ def test_one_without_a_majority_lives_and_is_not_ready(tmp_path: Path) -> None:
 
 
 def test_one_without_a_vote_is_not_ready(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
         learner = cluster.add_member(learner=True, binary=ours_binary("etcd"))
         wait_ok(learner.endpoint, "/livez")
         status, report = get(learner.endpoint, "/readyz")

@@ -6,16 +6,17 @@ import subprocess
 
 import pytest
 
+from tests.harness import clean_environment, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, free_port, start_reference_etcd
+from tests.reference import reference_binary
 
 pytestmark = pytest.mark.needs("namespaces", "ps", "lsof")
 
 
 @pytest.fixture(scope="module")
 def member(tmp_path_factory):
-    with start_reference_etcd(tmp_path_factory.mktemp("member")) as member:
+    with start_etcd(tmp_path_factory.mktemp("member"), binary=reference_binary("etcd")) as member:
         yield member
 
 

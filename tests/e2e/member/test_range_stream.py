@@ -18,10 +18,11 @@ from etcdkit.base.errors import UNIMPLEMENTED, Compacted, EtcdError
 from etcdkit.base.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_async_client, patient_client
-from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
+from tests.reference import reference_binary
 from tests.unit.transport import wire
 
 PATH: Final = b"/etcdserverpb.KV/RangeStream"
@@ -38,9 +39,9 @@ REQUEST: Final = pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString()
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
     flags = [f"--memory-budget-bytes={PLAN.budget_bytes}"]
-    with start_reference_etcd(tmp_path_factory.mktemp("range"), binary=ours_binary("etcd"), flags=flags) as running:
+    with start_etcd(tmp_path_factory.mktemp("range"), binary=ours_binary("etcd"), flags=flags) as running:
         with patient_client([running.endpoint]) as client:
             for number in range(VALUES):
                 client.kv.put(b"k%04d" % number, b"%04d" % number + b"x" * VALUE_BYTES)
@@ -58,7 +59,7 @@ def stream_bytes_max(plan):
     return plan.pool_bytes["streams"] + 2 * plan.reserve_bytes // 3 + VALUE_CACHE_BYTES
 
 
-def address_of(server: RunningEtcd) -> tuple[str, int]:
+def address_of(server: EtcdProcess) -> tuple[str, int]:
     host, port = server.endpoint.rsplit(":", 1)
     return host, int(port)
 
@@ -70,7 +71,7 @@ def read_to_the_end(stream: BlockingStream) -> pb.RangeResponse:
     return pb.RangeStreamResponse.FromString(b"".join(messages)).range_response
 
 
-def test_both_clients_read_all_of_it(server: RunningEtcd) -> None:
+def test_both_clients_read_all_of_it(server: EtcdProcess) -> None:
     async def read_async() -> list[pb.RangeResponse]:
         async with patient_async_client([server.endpoint]) as client:
             return [part async for part in client.kv.get_stream(b"k", prefix=True, serializable=True)]
@@ -89,7 +90,7 @@ def test_both_clients_read_all_of_it(server: RunningEtcd) -> None:
         assert (merged.count, merged.more, merged.header.revision) == (VALUES, False, VALUES + 1)
 
 
-def test_readers_who_stall_cost_a_message_each(server: RunningEtcd) -> None:
+def test_readers_who_stall_cost_a_message_each(server: EtcdProcess) -> None:
     with ExitStack() as stack:
         client = stack.enter_context(patient_client([server.endpoint]))
         client.maintenance.status()
@@ -111,7 +112,7 @@ def test_readers_who_stall_cost_a_message_each(server: RunningEtcd) -> None:
         assert rest.count == VALUES and 0 < len(rest.kvs) < VALUES
 
 
-def test_streams_of_one_connection_that_stall_cost_what_a_connection_may(server: RunningEtcd) -> None:
+def test_streams_of_one_connection_that_stall_cost_what_a_connection_may(server: EtcdProcess) -> None:
     no_window = wire.frame(wire.SETTINGS, 0, 0, struct.pack(">HI", 4, 0))
     block, body = wire.request_fields(PATH), wire.message(REQUEST)
     with patient_client([server.endpoint]) as client, socket.create_connection(address_of(server)) as stalled:
@@ -133,7 +134,7 @@ def test_streams_of_one_connection_that_stall_cost_what_a_connection_may(server:
         assert sum(len(part.kvs) for part in client.kv.get_stream(b"k", limit=8, prefix=True)) == 8  # others are served
 
 
-def test_compaction_reaches_a_reader_who_is_too_slow(server: RunningEtcd) -> None:
+def test_compaction_reaches_a_reader_who_is_too_slow(server: EtcdProcess) -> None:
     with patient_client([server.endpoint]) as slow, patient_client([server.endpoint]) as client:
         parts = slow.kv.get_stream(b"k", prefix=True)
         next(parts)
@@ -143,14 +144,14 @@ def test_compaction_reaches_a_reader_who_is_too_slow(server: RunningEtcd) -> Non
 
 
 def test_a_real_3_5_has_no_such_method(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path) as real, patient_client([real.endpoint]) as client:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as real, patient_client([real.endpoint]) as client:
         with pytest.raises(EtcdError) as refused:
             list(client.kv.get_stream(b"k"))
         assert refused.value.code == UNIMPLEMENTED
 
 
 @pytest.mark.needs("curl")
-def test_the_gateway_has_no_path_for_it(server: RunningEtcd) -> None:
+def test_the_gateway_has_no_path_for_it(server: EtcdProcess) -> None:
     command = ["curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "-d", '{"key":"aw=="}']
     done = subprocess.run(
         [*command, f"{server.client_url}/v3/kv/rangestream"],

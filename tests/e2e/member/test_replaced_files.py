@@ -10,9 +10,9 @@ import pytest
 
 import etcdkit
 from etcdkit.base.version import RELEASE
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import clean_environment, start_reference_etcd
 from tests.released.stored_data import DIRECT
 
 ADVICE = "restart this member"
@@ -43,7 +43,7 @@ def member(tmp_path, site):
     program.write_text(f"#!{tmp_path}/link/bin/python\nfrom etcdkit.cli.programs import etcd\netcd()\n")
     program.chmod(0o755)
     variables = {"PYTHONPROFILEIMPORTTIME": "1"}
-    with start_reference_etcd(tmp_path, binary=program, environment=variables, wait=False) as member:
+    with start_etcd(tmp_path, binary=program, environment=variables, wait=False) as member:
         wait_for_log(member, "etcdkit.api.ops.sampler")  # the last import
         yield member
 

@@ -8,7 +8,7 @@ from typing import Final
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, Starter, run_restarting
 from tests.compat.directories import State, look, write
-from tests.reference import RunningEtcd
+from tests.harness import EtcdProcess
 
 LIVES: Final = 7
 MAX_SNAPSHOTS: Final = 3
@@ -17,7 +17,7 @@ MIB: Final = 1 << 20
 TXNS_PER_SEGMENT: Final = 62
 
 
-def names(server: RunningEtcd, pattern: str) -> list[str]:
+def names(server: EtcdProcess, pattern: str) -> list[str]:
     return sorted(path.name for path in server.data_dir.rglob(pattern))
 
 
@@ -53,7 +53,7 @@ def test_each_life_goes_on_where_the_last_one_ended(tmp_path: Path) -> None:
     assert both.ours[-1].snapshots[0] > both.ours[1].snapshots[-1]
 
 
-def fill_segments(server: RunningEtcd, count: int) -> None:
+def fill_segments(server: EtcdProcess, count: int) -> None:
     """Write the log full with what never gets into the store: transactions whose puts are not taken."""
     with Client(server.endpoint) as client:
         txn = pb.TxnRequest()

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from etcdkit.cli.etcd.process import set_process_name
+from tests.harness import read_page, start_etcd
+from tests.harness_cluster import STEADY_FLAG, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import read_page, start_reference_etcd
-from tests.reference_cluster import STEADY_FLAG, start_reference_cluster
 from tests.syscall_filter import CALLS, filtered
 
 # The calls of systemd's group @resources that change a priority or a limit.
@@ -39,7 +39,7 @@ def test_members_start_join_by_snapshot_and_are_backed_up(host, tmp_path):
     etcdctl = [*launcher, str(ours_binary("etcdctl")), f"--command-timeout={PATIENCE_SECONDS}s"]
     flags = ["--snapshot-count=2", "--experimental-snapshot-catchup-entries=1"]
 
-    with start_reference_cluster(tmp_path, 1, binaries=[etcd], flags=flags, steady=True) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[etcd], flags=flags, steady=True) as cluster:
         with cluster.client() as client:
             for number in range(10):
                 client.kv.put(b"key", b"%d" % number)
@@ -93,7 +93,7 @@ def test_an_emulated_stat_file_leaves_the_command_line(stat, monkeypatch):
 def test_a_member_serves_under_qemu(tmp_path):
     if not (qemu := shutil.which(f"qemu-{platform.machine()}-static")):
         pytest.skip("needs Debian's qemu-user-static")
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), launcher=[qemu, sys.executable]) as member:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), launcher=[qemu, sys.executable]) as member:
         etcdctl = [ours_binary("etcdctl"), f"--endpoints={member.endpoint}"]
         subprocess.run([*etcdctl, "snapshot", "save", tmp_path / "saved.db"], check=True, timeout=PATIENCE_SECONDS)
 

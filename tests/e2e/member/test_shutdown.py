@@ -14,19 +14,17 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
 from tests.compat.both import Client, Starter, path_of, run_restarting
 from tests.e2e.writers import Ledger, Writers
+from tests.harness import EtcdProcess, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
 
-def start_ours(folder: Path, *flags: str, ports: tuple[int, int] | None = None, wait: bool = True) -> RunningEtcd:
+def start_ours(folder: Path, *flags: str, ports: tuple[int, int] | None = None, wait: bool = True) -> EtcdProcess:
     client, peer = ports or (free_port(), free_port())
-    return start_reference_etcd(
-        folder, client_port=client, peer_port=peer, binary=ours_binary("etcd"), flags=flags, wait=wait
-    )
+    return start_etcd(folder, client_port=client, peer_port=peer, binary=ours_binary("etcd"), flags=flags, wait=wait)
 
 
-def terminate(server: RunningEtcd) -> int:
+def terminate(server: EtcdProcess) -> int:
     server.process.send_signal(signal.SIGTERM)
     return server.process.wait(PATIENCE_SECONDS)
 
@@ -88,7 +86,7 @@ def test_under_load_nothing_acknowledged_is_lost(tmp_path: Path, signals: int) -
         ledger.check(server.endpoint)
 
 
-def wait_logged(folder: Path, server: RunningEtcd, message: str, skip: int) -> None:
+def wait_logged(folder: Path, server: EtcdProcess, message: str, skip: int) -> None:
     """Wait until `message` is in the log behind its first `skip` lines."""
     log = folder / "default.log"
     wait_until(

@@ -14,14 +14,15 @@ from etcdkit import Client, EtcdError
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.collector import Collector, attributes_of, traceparent
+from tests.harness import free_port, start_etcd
+from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port, ours_binary, start_reference_etcd
 
 ALL = "--distributed-tracing-sampling-rate=1000000"
 
 
 def start(folder, *flags, **options):
-    return start_reference_etcd(folder, binary=ours_binary("etcd"), flags=flags, **options)
+    return start_etcd(folder, binary=ours_binary("etcd"), flags=flags, **options)
 
 
 def get(member, key, parent="", times=1):

@@ -4,9 +4,9 @@ import re
 import socket
 
 from tests.compat.v2_http import ask_once
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.reference_cluster import start_reference_cluster
 
 WARNING = "v3 authentication does not protect the v2 API"
 
@@ -21,7 +21,7 @@ def find_upload_pool(member):
 
 
 def test_v2_writes_need_the_flag_or_earlier_keys(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], password="p") as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], password="p") as cluster:
         member = cluster.members[0]
 
         for request in [

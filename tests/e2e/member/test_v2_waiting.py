@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.e2e.member.test_range_stream import resident_bytes
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import RunningEtcd, start_reference_etcd
 
 WAITING: Final = 10_000
 # 7.5 were measured; etcd 3.4 takes 29.
@@ -33,7 +33,7 @@ def many_files() -> Iterator[int]:
         resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-def ask(server: RunningEtcd, method: str, path: str, body: str | None = None) -> Any:
+def ask(server: EtcdProcess, method: str, path: str, body: str | None = None) -> Any:
     connection = http.client.HTTPConnection(server.endpoint, timeout=PATIENCE_SECONDS)
     connection.request(method, path, body, {"Content-Type": "application/x-www-form-urlencoded"} if body else {})
     answer = json.loads(connection.getresponse().read())
@@ -42,7 +42,7 @@ def ask(server: RunningEtcd, method: str, path: str, body: str | None = None) ->
 
 
 def test_ten_thousand_clients_wait(tmp_path: Path) -> None:
-    with many_files() as count, start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server:
+    with many_files() as count, start_etcd(tmp_path, binary=ours_binary("etcd")) as server:
 
         def waiting() -> int:
             return int(ask(server, "GET", "/v2/stats/store")["watchers"])

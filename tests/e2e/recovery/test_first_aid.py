@@ -38,9 +38,9 @@ from tests.compat.directories import look, write
 from tests.e2e import damage
 from tests.e2e.damage import Damage
 from tests.e2e.repairs import GATE_OFF
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
 
 KEYS: Final = 1500
 Values = dict[bytes, bytes]
@@ -72,7 +72,7 @@ ALONE: Final[Sequence[Damage]] = [
 def killed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, Values]]:
     """The data directory of a killed member, and the values that its clients know of."""
     folder = tmp_path_factory.mktemp("killed")
-    with start_reference_etcd(folder, binary=ours_binary("etcd"), flags=("--snapshot-count=1000",)) as server:
+    with start_etcd(folder, binary=ours_binary("etcd"), flags=("--snapshot-count=1000",)) as server:
         with Client(server.endpoint) as client:
             for number in range(KEYS):
                 request = pb.PutRequest(key=b"first/%04d" % number, value=b"%d " % number * 20)
@@ -88,7 +88,7 @@ def killed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, Val
     yield server.data_dir, values
 
 
-def wait_committed(server: RunningEtcd) -> None:
+def wait_committed(server: EtcdProcess) -> None:
     """Wait until the store has everything. A kill during a commit may leave parts of large values on its pages."""
 
     def count() -> int:
@@ -242,7 +242,7 @@ def test_a_member_that_refuses_to_start_names_the_command(
     inflict: Damage, killed: tuple[Path, Values], tmp_path: Path
 ) -> None:
     data_dir = copy(killed, tmp_path, inflict)
-    server = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=[GATE_OFF], wait=False)
+    server = start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=[GATE_OFF], wait=False)
     assert server.process.wait(PATIENCE_SECONDS) == 1
     last = (tmp_path / "default.log").read_text().splitlines()[-1]
     assert f"etcdutl snapshot restore {data_dir} --data-dir {data_dir}.restored" in last

@@ -3,16 +3,16 @@
 import pytest
 
 from tests.clients.machine import released_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 
 @pytest.mark.parametrize("was_forced_by", [None, "1.0.0"])
 def test_it_becomes_the_only_voter_with_its_data(tmp_path, was_forced_by):
     ours = ours_binary("etcd")
     ruining = was_forced_by and released_etcd(was_forced_by)
-    with start_reference_cluster(tmp_path, 1, binaries=[ours], password="secret") as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours], password="secret") as cluster:
         [voter] = cluster.members
         cluster.ctl("put", "key", "kept")
         learner = cluster.add_member(learner=True, binary=ours)

@@ -3,16 +3,16 @@
 import pytest
 
 from etcdkit.base.invariant import StorageError
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import start_reference_cluster
 from tests.unit.event_loop import run
 from tests.unit.server.member_on_disk import open_member
 
 
 def test_the_refusal_names_the_flag_and_leaves_no_log(tmp_path):
     flags = [f"--wal-dir={tmp_path / 'wal'}"]
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=flags) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=flags) as cluster:
         member = cluster.members[0]
         cluster.ctl("put", "k", "v")
 

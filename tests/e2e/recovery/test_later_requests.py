@@ -12,9 +12,10 @@ from etcdkit import Client, admin
 from etcdkit.admin.archive.contents import Contents
 from etcdkit.server.datadir.layout import DataDir
 from tests.e2e import damage
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import start_reference_etcd
+from tests.reference import reference_binary
 
 DB = "member/snap/db"
 
@@ -24,7 +25,7 @@ def make_directories(folder, binary):
     running, stopped, behind = folder / "running", folder / "stopped", folder / "behind"
 
     def start():
-        return start_reference_etcd(folder, binary=binary, data_dir=running)
+        return start_etcd(folder, binary=binary, data_dir=running)
 
     with start() as member, Client(member.endpoint, timeout=PATIENCE_SECONDS) as client:
         client.put("old", "1")
@@ -46,7 +47,7 @@ def ours(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def upstream(tmp_path_factory):
-    return make_directories(tmp_path_factory.mktemp("upstream"), None)
+    return make_directories(tmp_path_factory.mktemp("upstream"), reference_binary("etcd"))
 
 
 @pytest.fixture
@@ -136,7 +137,7 @@ def test_a_log_that_cannot_be_read(behind, tmp_path, inflict):
 
 
 def test_a_log_that_ends_before_the_file(ours, behind, tmp_path):
-    start_reference_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=behind).stop()
+    start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=behind).stop()
     old_wal = DataDir(ours[0]).wal
 
     [warning] = restore(behind / DB, tmp_path, from_wal_dir=str(old_wal)).uncertain
@@ -155,7 +156,7 @@ def test_the_log_of_another_member_gets_no_advice(behind, upstream, tmp_path):
 
 def test_the_file_of_a_running_member_is_refused(tmp_path):
     with (
-        start_reference_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=tmp_path / "data"),
+        start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=tmp_path / "data"),
         pytest.raises(admin.AdminError, match="in use|locked"),
     ):
         restore(tmp_path / "data" / DB, tmp_path)

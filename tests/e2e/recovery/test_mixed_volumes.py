@@ -9,9 +9,9 @@ from etcdkit.embed import open_server
 from etcdkit.server.bootstrap.from_snapshot import restore
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import start_reference_cluster
 from tests.unit.event_loop import run
 from tests.unit.server.member_on_disk import IDENTITY, open_member
 
@@ -48,7 +48,7 @@ def test_a_store_is_refused_if_the_log_has_its_last_entry_in_another_term(tmp_pa
 def test_auto_join_refuses_the_log_of_another_cluster(tmp_path):
     wal_dir = tmp_path / "wal"
     flags = ["--auto-join", f"--wal-dir={wal_dir}"]
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=flags) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=flags) as cluster:
         member = cluster.members[0]
         member.stop()
         old = member.data_dir.rename(tmp_path / "old")

@@ -6,15 +6,16 @@ import pytest
 
 from etcdkit.admin.archive.verify import verify_archive
 from etcdkit.cli.etcdutl.main import run as etcdutl
+from tests.harness import start_etcd
 from tests.ours import ours_binary
-from tests.reference import start_reference_etcd
+from tests.reference import reference_binary
 from tests.unit.base.test_folders import USER, needs_root
 
 
 @needs_root
 def test_root_keeps_the_owner_of_a_directory(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    start_reference_etcd(tmp_path, binary=ours_binary("etcd")).stop()
+    start_etcd(tmp_path, binary=ours_binary("etcd")).stop()
     subprocess.run(f"mkdir restored exported copy; chown -R {USER}:{USER + 1} *", shell=True, check=True)
 
     for line in (
@@ -33,7 +34,7 @@ def test_root_keeps_the_owner_of_a_directory(tmp_path, monkeypatch):
 @pytest.mark.parametrize("linked", ["snap", "snap/db"])
 @pytest.mark.parametrize("is_upstream", [False, True])
 def test_root_keeps_the_owner_behind_a_link_and_gives_nothing_else_away(tmp_path, linked, is_upstream):
-    start_reference_etcd(tmp_path, binary=None if is_upstream else ours_binary("etcd")).stop()
+    start_etcd(tmp_path, binary=reference_binary("etcd") if is_upstream else ours_binary("etcd")).stop()
     data = tmp_path / "default.etcd"
     link, volume = data / "member" / linked, tmp_path / "volume"
     volume.mkdir()
@@ -57,7 +58,7 @@ def test_a_snapshot_is_saved_into_a_folder_that_cannot_be_listed(tmp_path):
     drop = tmp_path / "drop"
     drop.mkdir(mode=0o300)
     try:
-        with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server:
+        with start_etcd(tmp_path, binary=ours_binary("etcd")) as server:
             save("etcdctl", f"--endpoints={server.endpoint}")
         save("etcdutl", f"--data-dir={server.data_dir}")
     finally:

@@ -11,9 +11,9 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.reader import BoltReader
 from tests.compat.both import Client
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, start_reference_etcd
 
 SECTOR_BYTES = 512
 
@@ -23,7 +23,7 @@ def files_below(folder: Path) -> dict[Path, int]:
 
 
 def test_the_command_in_the_refusal_saves_the_data(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server, Client(server.endpoint) as client:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as server, Client(server.endpoint) as client:
         for number in range(40):
             client.call("KV/Put", pb.PutRequest(key=b"key%d" % number, value=b"v" * 100), pb.PutResponse)
     data_dir = server.data_dir
@@ -32,7 +32,7 @@ def test_the_command_in_the_refusal_saves_the_data(tmp_path: Path) -> None:
         file.seek(4 * SECTOR_BYTES)
         file.write(bytes(SECTOR_BYTES))
 
-    again = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), wait=False)
+    again = start_etcd(tmp_path, binary=ours_binary("etcd"), wait=False)
     assert again.process.wait(PATIENCE_SECONDS) == 1
     reason = json.loads((tmp_path / "default.log").read_text().splitlines()[-1])["error"]
     assert "is corrupt at offset" in reason

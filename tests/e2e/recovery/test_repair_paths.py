@@ -21,8 +21,8 @@ from tests.e2e.repairs import (
     store_of,
     truncate_store,
 )
+from tests.harness import read_page
 from tests.patience import wait_until
-from tests.reference import read_page
 from tests.unit.server.datadir.members import shorten_logs
 from tests.unit.server.datadir.repair_model import CORRUPT, FULL, SHORT, WRONG, Model, first_state, list_clusters
 

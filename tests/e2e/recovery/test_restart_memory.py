@@ -7,9 +7,9 @@ from pathlib import Path
 from etcdkit import Client
 from tests.clients.machine import released_etcd
 from tests.e2e.repairs import REBUILT, put_keys, store_of
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import start_reference_cluster
 
 MIB = 1 << 20
 PUTS = 200
@@ -22,7 +22,7 @@ def open_files(pid):
 
 
 def test_a_long_log_of_an_earlier_release_is_replayed_in_little_memory(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[released_etcd("0.5.0")], memory_bytes=1024 * MIB) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[released_etcd("0.5.0")], memory_bytes=1024 * MIB) as cluster:
         (member,) = cluster.members
         with Client(member.endpoint, timeout=PATIENCE_SECONDS) as client:
             for number in range(PUTS):
@@ -43,7 +43,7 @@ def test_a_long_log_of_an_earlier_release_is_replayed_in_little_memory(tmp_path)
 
 
 def test_a_repair_leaves_no_segment_open(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
         (member,) = cluster.members
         cluster.ctl("put", "key", "right value")
         member.stop()

@@ -44,8 +44,9 @@ from tests.e2e.repairs import (
     store_of,
     truncate_store,
 )
+from tests.harness import read_page
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import read_page, reference_binary
+from tests.reference import reference_binary
 from tests.small_disk import MIB
 from tests.unit.storage.stored import change_in_place, empty_key_in_place
 

@@ -19,10 +19,10 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.storage.bolt.reader import BoltReader
 from tests.e2e.damage import SECTOR_BYTES, cut_off_unused_space
 from tests.e2e.repairs import GATE_OFF
+from tests.harness import read_page, start_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import read_page, start_reference_etcd
-from tests.reference_cluster import start_reference_cluster
 from tests.unit.storage.stored import change_in_place
 
 FIRST = int(os.environ.get("ETCDKIT_DAMAGE_FIRST", "0"))
@@ -59,7 +59,7 @@ def call(member, path, **request):
 
 def start(folder):
     flags = ["--bcrypt-cost=4", "--backend-batch-limit=1", GATE_OFF]
-    member = start_reference_etcd(folder, binary=ours_binary("etcd"), flags=flags, wait=False)
+    member = start_etcd(folder, binary=ours_binary("etcd"), flags=flags, wait=False)
 
     def is_serving_or_gone():
         with suppress(OSError, http.client.HTTPException):
@@ -279,9 +279,7 @@ def test_a_crash_inside_lmdb_leaves_advice(tmp_path):
 
 
 def test_a_damaged_leader_exits_and_the_others_go_on(tmp_path):
-    with start_reference_cluster(
-        tmp_path, 3, binaries=[ours_binary("etcd")] * 3, tls=True, password="secret"
-    ) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, tls=True, password="secret") as cluster:
         leader = cluster.leader()
         path = leader.data_dir / "member/snap/db"
         with cluster.client(leader) as client:

@@ -16,8 +16,8 @@ from etcdkit.base.urls import parse_url
 from etcdkit.client.tls import default_context
 from etcdkit.transport.http1.request_head import HttpAnswer
 from tests.certificates import Authority
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 
 NO_LIMITS = Limits(head=inf, whole=inf, dial=inf)

@@ -15,9 +15,10 @@ import pytest
 
 import etcdkit
 from etcdkit.cli.programs import INSTALL, SERVER_LIBRARIES, advice_for
+from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY, RunningEtcd, clean_environment, start_reference_etcd
+from tests.reference import REPOSITORY
 
 # Each group of commands that ends by itself.
 COMMANDS: Final = """
@@ -93,8 +94,8 @@ def run(tmp_path: Path) -> Run:
 
 
 @pytest.fixture
-def member(tmp_path: Path) -> Iterator[RunningEtcd]:
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as running:
+def member(tmp_path: Path) -> Iterator[EtcdProcess]:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as running:
         yield running
 
 
@@ -126,7 +127,7 @@ def test_all_commands_can_be_imported_with_protobuf_alone(run: Run) -> None:
     assert (done.returncode, done.stdout) == (0, ""), done.stderr
 
 
-def test_etcdctl_works_with_protobuf_alone(run: Run, member: RunningEtcd) -> None:
+def test_etcdctl_works_with_protobuf_alone(run: Run, member: EtcdProcess) -> None:
     code = "from etcdkit.cli.etcdctl.main import main; raise SystemExit(main())"
     variables = {"ETCDCTL_ENDPOINTS": member.client_url}
     for words in COMMANDS.strip().splitlines():

@@ -11,8 +11,8 @@ from etcdkit.pb import health_pb2, rpc_pb2, v3lock_pb2
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.client_call import NEVER_SENT_TEXT
+from tests.harness import free_port, read_page
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port, read_page
 from tests.unit.embed.test_etcd import PUT, RANGE, channel_to, running
 from tests.unit.event_loop import run, until
 

@@ -9,11 +9,11 @@ from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.embed.index_memory import ENOUGH, TOO_LITTLE, Headroom, estimate_bytes
 from etcdkit.state.mvcc.index import Index
 from etcdkit.state.mvcc.key_history import PUT, pack_record
+from tests.harness import read_page
+from tests.harness_cluster import start_etcd_cluster
 from tests.memory_limit import NOT_ENFORCED
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import read_page
-from tests.reference_cluster import start_reference_cluster
 from tests.small_disk import MIB
 
 
@@ -46,7 +46,7 @@ def test_the_warning_begins_and_ends_once_for_each_growth(caplog, limit, expecte
 
 
 def test_a_member_reads_the_limit_of_its_cgroup(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], memory_bytes=512 * MIB) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], memory_bytes=512 * MIB) as cluster:
         [member] = cluster.members
         if not member.memory.is_enforced:
             pytest.skip(NOT_ENFORCED)

@@ -19,8 +19,8 @@ from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.mux import Mux
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 from tests.certificates import Authority
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
 from tests.unit.embed.running_server import make_config
 from tests.unit.event_loop import run
 from tests.unit.log_lines import Lines, logger_with

@@ -7,9 +7,9 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import start_reference_etcd
 
 LOCK = """
 import os, resource, sys
@@ -52,7 +52,7 @@ def test_memory_is_locked() -> None:
 
 def test_the_flag_locks_the_memory_of_a_member(tmp_path: Path) -> None:
     try:
-        running = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--experimental-memory-mlock"])
+        running = start_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--experimental-memory-mlock"])
     except RuntimeError as error:
         assert "--experimental-memory-mlock: mlockall: " in str(error)
         return

@@ -12,8 +12,8 @@ from etcdkit.pb.rpc_pb2 import RangeRequest, RangeResponse
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.pb.v3lock_pb2 import LockRequest
 from tests.certificates import SELF_SIGNED
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
 from tests.unit.embed.test_etcd import RANGE, channel_to, running
 from tests.unit.event_loop import run, until
 

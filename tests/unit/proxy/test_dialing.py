@@ -14,8 +14,8 @@ from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, probe
 from etcdkit.transport.dial.reasons import dial_text
 from etcdkit.transport.srv import SrvTarget
 from tests.certificates import Authority
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
 from tests.unit.proxy.behind import server
 
 

@@ -20,8 +20,8 @@ from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
 from tests.unit.transport import wire
 from tests.unit.transport.echo_server import LARGE_BYTES, RunningServer, http_app, methods, running_server
 

@@ -12,20 +12,20 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness import EtcdProcess, free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
 from tests.unit.api.ops.pprof_reader import read_profile
 
 SECONDS_MAX = PATIENCE_SECONDS
 
 
-def start(folder: Path, *flags: str) -> RunningEtcd:
-    return start_reference_etcd(folder, binary=ours_binary("etcd"), flags=flags, is_forked=False)
+def start(folder: Path, *flags: str) -> EtcdProcess:
+    return start_etcd(folder, binary=ours_binary("etcd"), flags=flags, is_forked=False)
 
 
 @pytest.fixture(scope="module")
-def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[RunningEtcd, int]]:
+def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[EtcdProcess, int]]:
     port = free_port()
     folder = tmp_path_factory.mktemp("pprof")
     flags = ("--enable-pprof", f"--listen-metrics-urls=http://127.0.0.1:{port}", "--discovery-password=s3cret")
@@ -42,7 +42,7 @@ def get(url: str) -> tuple[int, dict[str, str], bytes]:
             return error.code, {key.lower(): value for key, value in error.headers.items()}, error.read()
 
 
-def test_the_index_and_what_it_names(member: tuple[RunningEtcd, int]) -> None:
+def test_the_index_and_what_it_names(member: tuple[EtcdProcess, int]) -> None:
     url = f"{member[0].client_url}/debug/pprof"
     status, headers, body = get(f"{url}/")
     assert (status, headers["content-type"]) == (200, "text/html; charset=utf-8")
@@ -51,13 +51,13 @@ def test_the_index_and_what_it_names(member: tuple[RunningEtcd, int]) -> None:
     assert get(url)[2] == body, "redirected"
 
 
-def test_the_command_line(member: tuple[RunningEtcd, int]) -> None:
+def test_the_command_line(member: tuple[EtcdProcess, int]) -> None:
     arguments = get(f"{member[0].client_url}/debug/pprof/cmdline")[2].split(b"\0")
     assert b"--enable-pprof" in arguments and f"--data-dir={member[0].data_dir}".encode() in arguments
     assert b"--discovery-password=(hidden)" in arguments
 
 
-def test_threads_and_tasks(member: tuple[RunningEtcd, int]) -> None:
+def test_threads_and_tasks(member: tuple[EtcdProcess, int]) -> None:
     url = f"{member[0].client_url}/debug/pprof/goroutine"
     text = get(f"{url}?debug=1")[2].decode()
     assert "thread MainThread\n" in text and "thread etcdkit-backend\n" in text and "task " in text
@@ -67,7 +67,7 @@ def test_threads_and_tasks(member: tuple[RunningEtcd, int]) -> None:
     assert any("etcdkit-backend" in each.thread and "Thread.run" in each.stack for each in samples)
 
 
-def test_a_profile_under_load_and_only_one_at_a_time(member: tuple[RunningEtcd, int]) -> None:
+def test_a_profile_under_load_and_only_one_at_a_time(member: tuple[EtcdProcess, int]) -> None:
     url = f"{member[0].client_url}/debug/pprof/profile"
 
     def profile() -> tuple[int, dict[str, str], bytes]:
@@ -91,7 +91,7 @@ def test_a_profile_under_load_and_only_one_at_a_time(member: tuple[RunningEtcd, 
     assert any("metrics" in function for each in main for function in each.stack)
 
 
-def test_a_profile_that_nobody_waits_for_any_more_is_over(member: tuple[RunningEtcd, int]) -> None:
+def test_a_profile_that_nobody_waits_for_any_more_is_over(member: tuple[EtcdProcess, int]) -> None:
     url = f"{member[0].client_url}/debug/pprof/profile?seconds"
     host, port = member[0].client_url.removeprefix("http://").rsplit(":", 1)
     give_up = time.monotonic() + SECONDS_MAX
@@ -105,7 +105,7 @@ def test_a_profile_that_nobody_waits_for_any_more_is_over(member: tuple[RunningE
         assert time.monotonic() < give_up, "it goes on"
 
 
-def test_what_there_is_not(member: tuple[RunningEtcd, int]) -> None:
+def test_what_there_is_not(member: tuple[EtcdProcess, int]) -> None:
     url = f"{member[0].client_url}/debug/pprof"
     for name in ("trace", "block", "mutex", "allocs", "threadcreate", "nope"):
         status, headers, body = get(f"{url}/{name}")
@@ -114,7 +114,7 @@ def test_what_there_is_not(member: tuple[RunningEtcd, int]) -> None:
     assert status == 404 and b"PYTHONTRACEMALLOC" in body
 
 
-def test_neither_peers_nor_metrics_ports_show_it(member: tuple[RunningEtcd, int]) -> None:
+def test_neither_peers_nor_metrics_ports_show_it(member: tuple[EtcdProcess, int]) -> None:
     for base in (member[0].peer_url, f"http://127.0.0.1:{member[1]}"):
         assert get(f"{base}/debug/pprof/")[0] == 404
 
@@ -128,7 +128,7 @@ def test_without_the_flag(tmp_path: Path, flag: str, status: int) -> None:
 
 def test_the_heap_when_tracemalloc_is_on(tmp_path: Path) -> None:
     ours, variables = ours_binary("etcd"), {"PYTHONTRACEMALLOC": "3"}
-    with start_reference_etcd(tmp_path, binary=ours, flags=["--enable-pprof"], environment=variables) as running:
+    with start_etcd(tmp_path, binary=ours, flags=["--enable-pprof"], environment=variables) as running:
         client = running.client_url
         assert get(f"{client}/debug/pprof/heap?debug=1")[2].startswith(b"heap profile: ")
         _, samples = read_profile(get(f"{client}/debug/pprof/heap")[2])

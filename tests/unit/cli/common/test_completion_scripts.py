@@ -11,8 +11,8 @@ import pytest
 from etcdkit.cli.common.completion_command import SHELLS
 from etcdkit.cli.common.completion_scripts import script_for
 from etcdkit.cli.common.exits import Exit
+from tests.harness import clean_environment
 from tests.ours import ours_binary
-from tests.reference import clean_environment
 
 PROMPT = "what now? "
 TAB = "\t"

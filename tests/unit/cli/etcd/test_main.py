@@ -21,8 +21,8 @@ import pytest
 from etcdkit import Client
 from etcdkit.cli.etcd.watchdog import IDLE_CHECK_SECONDS, WAITING_SECONDS_MIN
 from tests.certificates import Authority
+from tests.harness import clean_environment, free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, free_port
 
 READY = "ready to serve client requests"
 

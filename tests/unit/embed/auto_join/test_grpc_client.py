@@ -7,8 +7,8 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed.auto_join.grpc_client import GrpcClusterClient
 from etcdkit.embed.settings.config import Config
 from etcdkit.transport.tls import TlsSettings
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
-from tests.reference_cluster import start_reference_cluster
 from tests.unit.event_loop import run
 
 WITH_TLS = (
@@ -21,7 +21,7 @@ WITH_TLS = (
 
 def test_only_a_member_without_tls_settings_logs_in_at_an_http_url(tmp_path):
     (tmp_path / "password").write_text("secret")
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
 
         def count_members(settings):
             config = Config(auto_join_user="root", auto_join_password_file=str(tmp_path / "password"), **settings)

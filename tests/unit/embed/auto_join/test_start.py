@@ -16,10 +16,10 @@ from etcdkit.embed.settings.validate import check_config
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.storage.wal import Wal
 from etcdkit.transport.http1.fetch import HttpAnswer
+from tests.harness import free_port, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.patient_client import patient_client
-from tests.reference import free_port, start_reference_etcd
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,7 @@ def test_a_founding_that_was_cut_off_before_its_first_entries_keeps_its_id(tmp_p
     port = free_port()
 
     def run():
-        member = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), peer_port=port, flags=["--auto-join"])
+        member = start_etcd(tmp_path, binary=ours_binary("etcd"), peer_port=port, flags=["--auto-join"])
         try:
             with patient_client([member.client_url]) as client:
                 return member.data_dir / "member", client.kv.put(b"k", b"v").header
@@ -96,7 +96,7 @@ def test_a_founding_that_was_cut_off_before_its_first_entries_keeps_its_id(tmp_p
 
 def test_a_store_without_its_log_is_not_taken_for_an_empty_disk(tmp_path):
     def start(*flags, wait):
-        return start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--auto-join", *flags], wait=wait)
+        return start_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--auto-join", *flags], wait=wait)
 
     first = start(f"--wal-dir={tmp_path / 'wal'}", wait=True)
     first.stop()
@@ -117,7 +117,7 @@ def test_the_list_may_have_a_name_for_the_advertised_address(tmp_path, flags):
     port = free_port()
     listed = f"http://127.1:{port}"  # it takes the resolver to see that this is 127.0.0.1
 
-    member = start_reference_etcd(
+    member = start_etcd(
         tmp_path, binary=ours_binary("etcd"), peer_port=port, initial_cluster=f"default={listed}", flags=flags
     )
     try:
@@ -132,7 +132,7 @@ def test_a_name_for_another_address_is_refused(tmp_path, flags):
     port = free_port()
     cluster = f"default=http://127.2:{port}"
 
-    member = start_reference_etcd(
+    member = start_etcd(
         tmp_path, binary=ours_binary("etcd"), peer_port=port, initial_cluster=cluster, flags=flags, wait=False
     )
     try:

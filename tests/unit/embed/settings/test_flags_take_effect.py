@@ -17,9 +17,9 @@ from etcdkit.embed.tls import _of_clients, _of_peers
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.tls import TlsSettings
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, start_reference_etcd
 from tests.unit.log_lines import Lines, logger_with
 from tests.unit.transport.wire import connect, read_to_end, read_until
 
@@ -40,23 +40,23 @@ SETTINGS_MAX_CONCURRENT_STREAMS = 3
 
 
 @pytest.fixture(scope="module")
-def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    with start_reference_etcd(tmp_path_factory.mktemp("set"), binary=ours_binary("etcd"), flags=FLAGS) as running:
+def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
+    with start_etcd(tmp_path_factory.mktemp("set"), binary=ours_binary("etcd"), flags=FLAGS) as running:
         yield running
 
 
 @pytest.fixture(scope="module")
-def usual(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
+def usual(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
     """One without them: so that a test sees that it is the flag that does it."""
-    with start_reference_etcd(tmp_path_factory.mktemp("usual"), binary=ours_binary("etcd")) as running:
+    with start_etcd(tmp_path_factory.mktemp("usual"), binary=ours_binary("etcd")) as running:
         yield running
 
 
-def port_of(running: RunningEtcd) -> int:
+def port_of(running: EtcdProcess) -> int:
     return int(running.endpoint.rpartition(":")[2])
 
 
-def outcome(running: RunningEtcd, path: bytes, request: rpc.TxnRequest | rpc.PutRequest | rpc.MemberAddRequest) -> str:
+def outcome(running: EtcdProcess, path: bytes, request: rpc.TxnRequest | rpc.PutRequest | rpc.MemberAddRequest) -> str:
     """Return the error's text of a call, or nothing."""
     with BlockingChannel(running.endpoint) as channel:
         try:
@@ -67,17 +67,17 @@ def outcome(running: RunningEtcd, path: bytes, request: rpc.TxnRequest | rpc.Put
 
 
 @pytest.mark.parametrize(("operations", "text"), [(2, ""), (3, "etcdserver: too many operations in txn request")])
-def test_operations_of_a_transaction(member: RunningEtcd, operations: int, text: str) -> None:
+def test_operations_of_a_transaction(member: EtcdProcess, operations: int, text: str) -> None:
     put = [rpc.RequestOp(request_put=rpc.PutRequest(key=b"%d" % number)) for number in range(operations)]
     assert outcome(member, b"/etcdserverpb.KV/Txn", rpc.TxnRequest(success=put)) == text
 
 
 @pytest.mark.parametrize(("size", "text"), [(900, ""), (1100, "etcdserver: request is too large")])
-def test_size_of_a_request(member: RunningEtcd, size: int, text: str) -> None:
+def test_size_of_a_request(member: EtcdProcess, size: int, text: str) -> None:
     assert outcome(member, b"/etcdserverpb.KV/Put", rpc.PutRequest(key=b"k", value=bytes(size))) == text
 
 
-def test_number_of_learners(member: RunningEtcd, usual: RunningEtcd) -> None:
+def test_number_of_learners(member: EtcdProcess, usual: EtcdProcess) -> None:
     texts = {}
     for running in (member, usual):
         requests = [rpc.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True) for port in (1, 2, 3)]
@@ -87,7 +87,7 @@ def test_number_of_learners(member: RunningEtcd, usual: RunningEtcd) -> None:
     assert texts[usual] == ["", refusal, refusal]
 
 
-def test_number_of_streams(member: RunningEtcd, usual: RunningEtcd) -> None:
+def test_number_of_streams(member: EtcdProcess, usual: EtcdProcess) -> None:
     announced = {}
     for running in (member, usual):
         with connect(port_of(running)) as sock:
@@ -97,11 +97,11 @@ def test_number_of_streams(member: RunningEtcd, usual: RunningEtcd) -> None:
     assert announced == {member: 7, usual: 16_384}
 
 
-def test_the_gateway(member: RunningEtcd, usual: RunningEtcd) -> None:
+def test_the_gateway(member: EtcdProcess, usual: EtcdProcess) -> None:
     assert (ask_gateway(member), ask_gateway(usual)) == (404, 200)
 
 
-def ask_gateway(running: RunningEtcd) -> int:
+def ask_gateway(running: EtcdProcess) -> int:
     request = urllib.request.Request(f"{running.client_url}/v3/kv/range", data=b'{"key":"YQ=="}', method="POST")
     try:
         with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as answer:
@@ -111,19 +111,19 @@ def ask_gateway(running: RunningEtcd) -> int:
             return error.code
 
 
-def test_a_silent_connection_is_pinged_and_given_up(member: RunningEtcd) -> None:
+def test_a_silent_connection_is_pinged_and_given_up(member: EtcdProcess) -> None:
     with connect(port_of(member)) as sock:
         read_until(sock, PING)
         read_to_end(sock)
 
 
-def test_too_many_pings_end_a_connection(member: RunningEtcd) -> None:
+def test_too_many_pings_end_a_connection(member: EtcdProcess) -> None:
     with connect(port_of(member)) as sock:
         sock.sendall((b"\x00\x00\x08\x06\x00\x00\x00\x00\x00" + bytes(8)) * 4)
         assert b"too_many_pings" in read_until(sock, GOAWAY)[3]
 
 
-def test_a_port_that_is_shared(member: RunningEtcd, usual: RunningEtcd) -> None:
+def test_a_port_that_is_shared(member: EtcdProcess, usual: EtcdProcess) -> None:
     """With the flag another socket that wants to share may have the port, too; without it nobody may."""
     for running, is_shared in ((member, True), (usual, False)):
         with socket.socket() as other:

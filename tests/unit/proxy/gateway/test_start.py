@@ -14,8 +14,8 @@ from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.discovery import SrvSettings
 from etcdkit.proxy.gateway.start import GatewaySettings, run_gateway
 from tests.certificates import Authority
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
 from tests.unit.proxy.behind import ask_name, server
 
 

@@ -21,8 +21,8 @@ from etcdkit.proxy.grpc.run import GrpcProxySettings, run_grpc_proxy
 from etcdkit.transport.grpc.server import ServerLimits
 from etcdkit.transport.tls import Credentials, TlsSettings
 from tests.certificates import Authority, Pair
+from tests.harness import free_port, read_page
 from tests.patience import PATIENCE_SECONDS, until, wait_until
-from tests.reference import free_port, read_page
 from tests.unit.proxy.grpc.scripted_member import LIMITS, UNARY, scripted_member
 
 

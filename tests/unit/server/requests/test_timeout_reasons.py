@@ -18,7 +18,7 @@ from etcdkit.server.requests.timeout_reasons import TimeoutReasons
 ME, LEADER, THIRD = 1, 2, 3
 
 
-class Links:
+class FakeLinks:
     def __init__(self, **since: float) -> None:
         self.since = {int(name[1:]): when for name, when in since.items()}
 
@@ -42,16 +42,16 @@ def follower(leader_id: int) -> RaftNode:
 @pytest.mark.parametrize(
     ("leader_id", "links", "elected_at", "began", "error"),
     [
-        (0, Links(m2=0.0), 0.0, 50.0, Timeout),  # nobody leads
-        (LEADER, Links(m2=0.0), 51.0, 50.0, TimeoutDueToLeaderFail),  # elected since
-        (LEADER, Links(m2=0.0), 53.0, 50.0, Timeout),  # more than two elections later: it had been told
-        (LEADER, Links(m2=0.0), 10.0, 50.0, Timeout),
-        (LEADER, Links(m2=50.5), 10.0, 50.0, TimeoutDueToConnectionLost),  # reconnected since
-        (LEADER, Links(m3=0.0), 10.0, 50.0, TimeoutDueToConnectionLost),  # connected to another only
+        (0, FakeLinks(m2=0.0), 0.0, 50.0, Timeout),  # nobody leads
+        (LEADER, FakeLinks(m2=0.0), 51.0, 50.0, TimeoutDueToLeaderFail),  # elected since
+        (LEADER, FakeLinks(m2=0.0), 53.0, 50.0, Timeout),  # more than two elections later: it had been told
+        (LEADER, FakeLinks(m2=0.0), 10.0, 50.0, Timeout),
+        (LEADER, FakeLinks(m2=50.5), 10.0, 50.0, TimeoutDueToConnectionLost),  # reconnected since
+        (LEADER, FakeLinks(m3=0.0), 10.0, 50.0, TimeoutDueToConnectionLost),  # connected to another only
     ],
 )
 def test_a_follower_looks_at_its_leader(
-    leader_id: int, links: Links, elected_at: float, began: float, error: type[EtcdError]
+    leader_id: int, links: FakeLinks, elected_at: float, began: float, error: type[EtcdError]
 ) -> None:
     reasons = TimeoutReasons(follower(leader_id), links, election_timeout_seconds=1.0)
     reasons.on_leader_change(LEADER, elected_at)

@@ -16,8 +16,8 @@ from etcdkit.client.tls import default_context
 from etcdkit.testing.process import Process
 from etcdkit.transport.dial.aio_handshake import handshake
 from tests.certificates import Authority
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import free_port
 
 TRUSTSTORE = "import truststore; truststore.inject_into_ssl()"
 PATCHES = {

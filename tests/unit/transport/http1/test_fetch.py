@@ -12,8 +12,8 @@ import pytest
 
 from etcdkit.base.urls import Url
 from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, connect, fetch
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
 from tests.unit.transport.echo_server import running_server
 
 

@@ -17,9 +17,9 @@ from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 from etcdkit.transport.peer import PeerIdentity, PeerNetwork, PeerServer, SnapshotRefused, Timeouts
+from tests.harness import free_port
 from tests.log_output import logger_to
 from tests.patience import PATIENCE_SECONDS, until
-from tests.reference import free_port
 
 CLUSTER: Final = 0xC1
 # Short enough for a test that waits for one of them, long enough for a loaded machine.

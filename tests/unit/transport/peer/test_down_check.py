@@ -6,8 +6,8 @@ from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_HEARTBEAT, MSG_PROP
 from etcdkit.transport.peer.down_check import PAUSES_SECONDS
 from etcdkit.transport.peer.settings import Timeouts
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
 from tests.unit.transport.peer.members import Both, Member, run, until
 
 

@@ -12,8 +12,8 @@ import uvloop
 from etcdkit.transport.tls import TlsSettings
 from etcdkit.transport.tls.client import HandshakeFailed
 from tests.certificates import Authority
+from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import free_port
 from tests.unit.transport.tls.secure import Silent, secure, settings_of
 
 

@@ -16,19 +16,19 @@ from etcdkit.cli.etcdctl.load import LoadResult
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import flags_of
 from etcdkit.cli.etcdctl.table_clusters import CHECK
+from tests.harness import EtcdProcess, start_etcd
 from tests.ours import ours_binary
 from tests.patient_client import patient_client
-from tests.reference import RunningEtcd, start_reference_etcd
 
 
 @pytest.fixture(scope="module")
-def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    with start_reference_etcd(tmp_path_factory.mktemp("check"), binary=ours_binary("etcd")) as server:
+def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
+    with start_etcd(tmp_path_factory.mktemp("check"), binary=ours_binary("etcd")) as server:
         yield server
 
 
 @contextmanager
-def session(member: RunningEtcd, flag: str) -> Iterator[Session]:
+def session(member: EtcdProcess, flag: str) -> Iterator[Session]:
     flags = FlagSet(flags_of([CHECK.children[0]])).parse([f"--endpoints={member.endpoint}", "--prefix=p/", flag])
     run = Session(flags, {})
     yield run
@@ -40,7 +40,7 @@ def shown(output: str) -> list[str]:
     return [line.rpartition("\r")[2] for line in output.split("\n")]
 
 
-def test_perf_writes_at_its_rate_and_leaves_nothing(member: RunningEtcd, capsys: pytest.CaptureFixture[str]) -> None:
+def test_perf_writes_at_its_rate_and_leaves_nothing(member: EtcdProcess, capsys: pytest.CaptureFixture[str]) -> None:
     with session(member, "--auto-compact") as run:
         try:
             run_perf(run, seconds=1)
@@ -56,7 +56,7 @@ def test_perf_writes_at_its_rate_and_leaves_nothing(member: RunningEtcd, capsys:
         assert client.kv.get(b"", prefix=True).count == 0
 
 
-def test_datascale_writes_all_its_keys(member: RunningEtcd, capsys: pytest.CaptureFixture[str]) -> None:
+def test_datascale_writes_all_its_keys(member: EtcdProcess, capsys: pytest.CaptureFixture[str]) -> None:
     with session(member, "--auto-defrag") as run:
         run_datascale(run, keys=200)
     lines = shown(capsys.readouterr().out)

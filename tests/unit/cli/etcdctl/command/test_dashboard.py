@@ -11,9 +11,10 @@ import pytest
 
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.main import run
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, start_reference_etcd
+from tests.reference import reference_binary
 
 
 @pytest.mark.parametrize("words", [["dashboard", "x"], ["dashboard", "--port=65536"], ["dashboard", "--port=-1"]])
@@ -25,7 +26,7 @@ def test_arguments(words: list[str]) -> None:
 
 def test_only_who_knows_the_address_uses_the_lent_user(tmp_path: Path) -> None:
     """Against the real etcd 3.5.1."""
-    with start_reference_etcd(tmp_path) as etcd:
+    with start_etcd(tmp_path, binary=reference_binary("etcd")) as etcd:
         command = [str(ours_binary("etcdctl")), f"--endpoints={etcd.endpoint}", "dashboard"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, env=clean_environment()) as process:
             try:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, start_reference_etcd
 
 
 def ctl(endpoint: str, *words: str) -> tuple[int, str, str]:
@@ -30,7 +30,7 @@ def test_wrong_words_go_nowhere() -> None:
 
 
 def test_from_allowing_to_ending(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server:
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as server:
         assert ctl(server.endpoint, "enable", "3.4") == (0, "Downgrade enable success, cluster version 3.5.0\n", "")
         refused = "Error: etcdserver: cluster has a downgrade job in progress"
         assert ctl(server.endpoint, "validate", "3.4") == (1, "", refused)

@@ -17,7 +17,8 @@ from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.reference import start_reference_etcd
+from tests.harness import start_etcd
+from tests.reference import reference_binary
 
 
 def test_members_are_reached_at_the_given_endpoints(tmp_path: Path) -> None:
@@ -36,5 +37,7 @@ def test_members_are_reached_at_the_given_endpoints(tmp_path: Path) -> None:
             await forwarder.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), rpc.Member(ID=7))
         await forwarder.close()
 
-    with start_reference_etcd(tmp_path, flags=["--advertise-client-urls=http://127.0.0.1:1"]) as etcd:
+    with start_etcd(
+        tmp_path, binary=reference_binary("etcd"), flags=["--advertise-client-urls=http://127.0.0.1:1"]
+    ) as etcd:
         asyncio.run(scenario(etcd.endpoint))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.reference import free_port
+from tests.harness import free_port
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, ctl, member_with
 
 

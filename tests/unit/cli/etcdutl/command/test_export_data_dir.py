@@ -10,8 +10,8 @@ from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.client.rpc import method
 from etcdkit.pb.rpc_pb2 import PutRequest
+from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
-from tests.reference_cluster import start_reference_cluster
 from tests.unit.cli.etcdutl.member_files import write_member
 
 
@@ -23,7 +23,7 @@ def test_it_says_how_to_go_on(tmp_path: Path, capsys: pytest.CaptureFixture[str]
 
 def test_it_warns_while_the_log_lacks_the_commit_of_an_acknowledged_write(tmp_path, capsys):
     with (
-        start_reference_cluster(tmp_path, 2, binaries=[ours_binary("etcd")] * 2) as cluster,
+        start_etcd_cluster(tmp_path, 2, binaries=[ours_binary("etcd")] * 2) as cluster,
         cluster.client() as client,
     ):
         member, other = cluster.members

@@ -1,11 +1,11 @@
-"""The harness of the tests: a cluster of real etcds (or of any others, by `binaries`) on loopback.
+"""The harness of the tests: a cluster on loopback. The caller names the program of each member.
 
-    with start_reference_cluster(tmp_path, 3) as cluster:
+    with start_etcd_cluster(tmp_path, 3, binaries=[ours] * 3) as cluster:
         cluster.members[0].stop()
         cluster.members[0].restart()
-        fourth = cluster.add_member()           # `member add` by the real etcdctl, then its process
+        fourth = cluster.add_member(binary=ours)  # `member add` by the real etcdctl, then its process
 
-    start_reference_cluster(tmp_path, 3, tls=True, password="secret", hung="m2", small_disk=("m1", 100 * MIB))
+    start_etcd_cluster(tmp_path, 2, binaries=[ours, upstream], tls=True, hung="m0", small_disk=("m1", 100 * MIB))
 
 Rules
   * Names are m0, m1, ...; data and log of a member stand below the given path as `<name>.etcd` and `<name>.log`.
@@ -29,20 +29,20 @@ from etcdkit.base.errors import EtcdError, RoleAlreadyExist, UserAlreadyExist
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as pb
 from tests.certificates import Tls, make_tls
+from tests.harness import (
+    START_ATTEMPTS_MAX,
+    EtcdProcess,
+    Fork,
+    clean_environment,
+    free_port,
+    start_etcd,
+    wait_until_healthy,
+)
 from tests.memory_limit import MemoryLimit, memory_limit
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
-from tests.reference import (
-    START_ATTEMPTS_MAX,
-    Fork,
-    RunningEtcd,
-    clean_environment,
-    free_port,
-    reference_binary,
-    start_reference_etcd,
-    wait_until_healthy,
-)
+from tests.reference import reference_binary
 from tests.small_disk import SmallDisk, small_disk
 
 ROOT = b"root"
@@ -50,7 +50,7 @@ ROOT = b"root"
 STEADY_FLAG = "--election-timeout=4000"
 
 
-class ClusterMember:
+class HarnessMember:
     """One member: where it is reached, and its process of the moment. `binary` and `flags` count at the next start."""
 
     def __init__(self, cluster: RunningCluster, name: str, ports: tuple[int, int], data_dir: Path) -> None:
@@ -61,7 +61,7 @@ class ClusterMember:
         self.initial_cluster = ""
         self.binary: Path | None = None
         self.flags: Sequence[str] = ()
-        self.running: RunningEtcd | None = None
+        self.running: EtcdProcess | None = None
         self.memory: MemoryLimit | None = None
         self._cluster = cluster
         self._ports = ports
@@ -88,8 +88,9 @@ class ClusterMember:
 
     def start(self, *, wait: bool = True) -> None:
         """Start its process. Without `wait` nothing is known about it afterwards."""
+        assert self.binary is not None, f"{self.name} has no program: set its `binary`"
         cluster = self._cluster
-        self.running = start_reference_etcd(
+        self.running = start_etcd(
             cluster.folder,
             name=self.name,
             client_port=self._ports[0],
@@ -141,7 +142,7 @@ class RunningCluster:
     def __init__(
         self, folder: Path, *, token: str, tls: Tls | None, password: str, environment: Mapping[str, str] | None
     ) -> None:
-        self.members: list[ClusterMember] = []
+        self.members: list[HarnessMember] = []
         self.folder = folder
         self.token = token
         self.tls = tls
@@ -167,7 +168,7 @@ class RunningCluster:
         """What etcdctl needs beside the endpoints."""
         return [*(self.tls.ctl_flags if self.tls else ()), *([f"--user=root:{self.password}"] if self.password else ())]
 
-    def client(self, *members: ClusterMember, timeout: float = PATIENCE_SECONDS) -> RpcClient:
+    def client(self, *members: HarnessMember, timeout: float = PATIENCE_SECONDS) -> RpcClient:
         """Return a client of these members, or of all. If there is a password, it is root."""
         return patient_client(
             [member.client_url for member in members or self.members],
@@ -177,12 +178,12 @@ class RunningCluster:
             command_timeout=timeout,
         )
 
-    def new_member(self, ports: tuple[int, int] | None = None) -> ClusterMember:
+    def new_member(self, ports: tuple[int, int] | None = None) -> HarnessMember:
         """Return a member with the next name. It is neither started nor in `members`, and the others do not know it."""
         name = f"m{self._named_count}"
         self._named_count += 1
         data_dir = self._data_dirs.get(name, self.folder / f"{name}.etcd")
-        member = ClusterMember(self, name, ports or (free_port(), free_port()), data_dir)
+        member = HarnessMember(self, name, ports or (free_port(), free_port()), data_dir)
         member.memory = self._memory.get(name)
         return member
 
@@ -196,7 +197,7 @@ class RunningCluster:
             if member.running is not None and member.running.process.poll() is None:
                 member.wait_until_healthy()
 
-    def ctl(self, *arguments: str, ctl: Sequence[str] | None = None, at: ClusterMember | None = None) -> str:
+    def ctl(self, *arguments: str, ctl: Sequence[str] | None = None, at: HarnessMember | None = None) -> str:
         """Return the output of the real etcdctl (or `ctl`), run against all members or `at`. A failure raises."""
         # `endpoint` asks each member, also one that is gone, and a single member may lose a request in an election.
         # Then the usual 5 s are enough.
@@ -221,7 +222,7 @@ class RunningCluster:
         rows = [line.split(", ") for line in self.ctl("member", "list").splitlines()]
         return {row[2]: int(row[0], 16) for row in rows if row[2]}
 
-    def leader(self) -> ClusterMember:
+    def leader(self) -> HarnessMember:
         """Return the member that calls itself the leader. Raise LookupError when none does."""
         rows = [line.split(", ") for line in self.ctl("endpoint", "status").splitlines()]
         endpoints = {row[0].removeprefix("https://") for row in rows if row[4] == "true"}
@@ -233,12 +234,12 @@ class RunningCluster:
     def add_member(
         self,
         *,
+        binary: Path,
         learner: bool = False,
         start: bool = True,
-        binary: Path | None = None,
         flags: Sequence[str] = (),
         ctl: Sequence[str] | None = None,
-    ) -> ClusterMember:
+    ) -> HarnessMember:
         """Make one more member known, and start it; a learner is started, but never healthy by /health."""
         member = self.new_member()
         printed = self.ctl_when_settled(
@@ -285,9 +286,7 @@ class RunningCluster:
             disk = self._mounts.enter_context(small_disk(self.folder / f"{name}.disk", disk_bytes, in_memory=in_memory))
             self._data_dirs[name] = disk.path / "data"
 
-    def found(
-        self, ports: Sequence[tuple[int, int] | None], programs: Sequence[tuple[Path | None, Sequence[str]]]
-    ) -> None:
+    def found(self, ports: Sequence[tuple[int, int] | None], programs: Sequence[tuple[Path, Sequence[str]]]) -> None:
         """Start the first members, each with its ports, binary and flags, and wait until all serve."""
         for attempt in range(1, START_ATTEMPTS_MAX + 1):
             self._named_count = 0
@@ -343,13 +342,13 @@ class RunningCluster:
         self.stop()
 
 
-def start_reference_cluster(
+def start_etcd_cluster(
     tmp_path: Path,
     size: int,
     *,
+    binaries: Sequence[Path],
     cluster_token: str = "etcd-cluster",
     ports: Sequence[tuple[int, int]] | None = None,
-    binaries: Sequence[Path | None] = (),
     flags: Sequence[str] = (),
     own_flags: Sequence[Sequence[str]] = (),
     environment: Mapping[str, str] | None = None,
@@ -364,8 +363,8 @@ def start_reference_cluster(
 ) -> RunningCluster:
     """Start a new cluster and wait until every member serves.
 
+    binaries     the program of each member; `own_flags` follow `flags` member by member
     ports        (client, peer) fix the URLs, and by that all ids
-    binaries     replace the real etcd member by member; `own_flags` follow `flags` member by member
     tls          https for clients and peers, with the certificates of `make_tls` or the given ones
     password     turns authentication on, with the user root
     steady       for a test in which no leader fails: a long election timeout, so that a busy machine causes no
@@ -374,14 +373,12 @@ def start_reference_cluster(
     small_disk   the name of a member, and the size in bytes of the disk with its data: `cluster.disk`
     memory_bytes the memory limit of each member: `member.memory`. `disk_bytes` gives each a small disk of its own
     """
+    assert len(binaries) == size, f"{size} members need {size} programs, not {len(binaries)}"
     chosen = make_tls(tmp_path) if tls is True else tls or None
     cluster = RunningCluster(tmp_path, token=cluster_token, tls=chosen, password=password, environment=environment)
     cluster.fork = fork
     flags = [STEADY_FLAG, *flags] if steady else flags
-    programs = [
-        (binaries[at] if at < len(binaries) else None, [*flags, *(own_flags[at] if own_flags else ())])
-        for at in range(size)
-    ]
+    programs = [(binaries[at], [*flags, *(own_flags[at] if own_flags else ())]) for at in range(size)]
     with ExitStack() as on_failure:
         on_failure.enter_context(cluster)
         for number in range(size):
