@@ -14,7 +14,8 @@ follows, the record is left over from a crash, and the entries before it stay, b
 same holds if the log continues with entries that the snapshot would cover. The record of an older snapshot has no
 effect if it is before the first entry that is read: an earlier segment may hold that entry, as after a self-repair.
 
-A log written by Go's `etcdctl backup` begins right after the snapshot, and records the snapshot at its end.
+A log written by Go's `etcdctl backup` begins right after a snapshot, and records that snapshot after its entries. The
+member may have taken later ones since.
 
 Upstream: WAL.ReadAll in server/wal/wal.go, which checks only the metadata and for missing entries.
 """
@@ -68,6 +69,7 @@ class Replay:
         "_received",
         "_terms",
         "_is_matched",
+        "_unrecorded_index",
     )
 
     def __init__(self, start: WalSnapshot) -> None:
@@ -81,6 +83,7 @@ class Replay:
         self._received: WalSnapshot | None = None  # a snapshot record that has not taken effect yet
         self._terms: list[tuple[int, int]] = []  # (first index, term), ascending; also of entries before the start
         self._is_matched = False
+        self._unrecorded_index: int | None = None  # the log begins after it, and its snapshot record must follow
 
     def add(self, record_type: int, data: bytes, source: Readable, end: int) -> None:
         """Apply one record, whose data ends at `end` in `source`. Raise MalformedRecord if it contradicts others."""
@@ -99,6 +102,7 @@ class Replay:
             raise MalformedRecord("metadata is missing")
         if not self._is_matched:
             raise MalformedRecord(f"snapshot not found: no record of the snapshot at index {self.start.index}")
+        self._check_beginning()
         commit = self.hard_state.commit
         if commit < self.start.index:
             raise MalformedRecord(f"the snapshot at index {self.start.index} is newer than the commit {commit}")
@@ -111,8 +115,8 @@ class Replay:
         index = entry.index
         if self._received is not None:
             self._settle_received(index)
-        if index == self.start.index + 1:
-            self._begin_after_start()
+        if self.last_index == 0:
+            self._begin_after(index - 1)
         if self.last_index is None or index == self.last_index + 1:
             if entry.term < self.last_term:
                 raise MalformedRecord(f"entry {index} has term {entry.term}, the one before {self.last_term}")
@@ -132,6 +136,7 @@ class Replay:
     def _replace_tail(self, entry: Entry) -> None:
         """Remove the entries that this entry of a newer leader replaces."""
         assert self.last_index is not None
+        self._check_beginning()
         index = entry.index
         if index > self.last_index:
             raise MalformedRecord(f"entries are missing: {index} follows {self.last_index}")
@@ -150,10 +155,24 @@ class Replay:
             self._go_on_after(received)
         self._received = None
 
-    def _begin_after_start(self) -> None:
-        """Begin after the snapshot if this is the first position; `finish` checks that the snapshot is recorded."""
-        if self.start.index and self.last_index == 0 and not self._terms and not self.hard_state.commit:
-            self._go_on_after(self.start)
+    def _begin_after(self, index: int) -> None:
+        """Take an empty log for a backup if its first position is after `index`, which the start covers."""
+        if 0 < index <= self.start.index and not self.hard_state.commit:
+            self._go_on_after(WalSnapshot(index, 0))
+            self._unrecorded_index = index
+
+    def _record_beginning(self, snapshot: WalSnapshot) -> None:
+        """Take the term of the snapshot after which a backup begins."""
+        next_term = self._find_term(snapshot.index + 1)
+        if next_term is not None and next_term < snapshot.term:
+            raise MalformedRecord(f"entry {snapshot.index + 1} has term {next_term}, the one before {snapshot.term}")
+        self._terms[0] = (snapshot.index, snapshot.term)
+        self.last_term = max(self.last_term, snapshot.term)
+        self._unrecorded_index = None
+
+    def _check_beginning(self) -> None:
+        if self._unrecorded_index is not None:
+            raise MalformedRecord(f"entries are missing: the log begins after {self._unrecorded_index}")
 
     def _go_on_after(self, snapshot: WalSnapshot) -> None:
         self.last_index = snapshot.index
@@ -166,8 +185,8 @@ class Replay:
         if self._received is not None and state.commit >= self._received.index:
             self._go_on_after(self._received)
             self._received = None
-        if state.commit == self.start.index:
-            self._begin_after_start()
+        if self.last_index == 0:
+            self._begin_after(state.commit)
         if state.term < known.term or state.commit < known.commit:
             raise MalformedRecord(f"{state} goes back behind {known}")
         if self.last_index is not None and state.commit > self.last_index:
@@ -188,6 +207,8 @@ class Replay:
         self.last_saved_index = max(self.last_saved_index, index)
         if not index:
             self.last_index = self.last_index or 0
+        elif index == self._unrecorded_index:
+            self._record_beginning(snapshot)
         elif self._is_before_first_entry(index):
             return
         elif index > self.hard_state.commit and self._find_term(index) != snapshot.term:

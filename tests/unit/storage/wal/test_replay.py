@@ -65,6 +65,35 @@ def test_a_log_copied_by_etcdctl_backup_notes_its_snapshot_at_the_end(last: int)
         replayed(*HEAD, *entries(11, last, term=2), HardState(2, 9, last), start=start)
 
 
+@pytest.mark.parametrize("last", [10, 12], ids=["without entries", "with entries"])
+def test_a_log_copied_by_etcdctl_backup_is_read_from_a_later_snapshot(last):
+    start = WalSnapshot(20, 2)
+    backup = [*entries(11, last, term=2), HardState(2, 9, last), WalSnapshot(10, 2)]
+    later = [*entries(last + 1, 22, term=2), HardState(2, 9, 20), start]
+
+    assert replayed(*HEAD, *backup, *later, start=start).entries == entries(21, 22, term=2)
+
+
+@pytest.mark.parametrize(
+    ("text", "beginning"),
+    [
+        ("entries are missing", [*entries(11, 12, term=2), HardState(2, 9, 12)]),
+        ("entries are missing", [HardState(2, 9, 12)]),
+        ("entries are missing", [*entries(11, 12, term=2), HardState(2, 9, 12), WalSnapshot(9, 2)]),
+        ("entries are missing", [*entries(11, 12, term=2), HardState(2, 9, 12), WalSnapshot(11, 2)]),
+        ("entries are missing", [*entries(11, 12, term=2), *entries(5, 12, term=2), WalSnapshot(10, 2)]),
+        ("entries are missing", [*entries(22, 23, term=2), HardState(2, 9, 23), WalSnapshot(21, 2)]),
+        ("entry 11 has term 2", [*entries(11, 12, term=2), HardState(2, 9, 12), WalSnapshot(10, 3)]),
+        ("entry 13 has term 2", [HardState(2, 9, 12), WalSnapshot(12, 3)]),
+    ],
+)
+def test_a_log_without_its_first_entries_is_refused_unless_it_is_a_backup(text, beginning):
+    start = WalSnapshot(20, 2)
+
+    with pytest.raises(MalformedRecord, match=text):
+        replayed(*HEAD, *beginning, *entries(13, 20, term=2), HardState(2, 9, 20), start, start=start)
+
+
 def test_a_received_snapshot_resets_the_log() -> None:
     contents = replayed(
         *HEAD,
