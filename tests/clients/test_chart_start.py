@@ -15,7 +15,8 @@ from tests.clients.helm import CHART
 from tests.clients.test_chart import PROGRAMS
 from tests.harness import free_port, start_etcd
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+
+ETCD = PROGRAMS / "etcd"
 
 
 @pytest.fixture
@@ -69,17 +70,17 @@ def test_a_volume_of_another_cluster_is_refused_until_the_first_member_gives_up_
     port, data_dir = free_port(), tmp_path / "etcd-1.etcd"
     first = f"http://127.0.0.1:{port}"
     flags = Namespace(name="etcd-1", initial_cluster=f"etcd-0={first},etcd-1=http://127.0.0.1:{free_port()}")
-    start_etcd(tmp_path, binary=reference_binary("etcd"), name="etcd-1").stop()
+    start_etcd(tmp_path, binary=ETCD, name="etcd-1").stop()
     script.check_cluster(data_dir, flags)  # a quorum does not need the first member
 
-    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="etcd-0", peer_port=port):
+    with start_etcd(tmp_path, binary=ETCD, name="etcd-0", peer_port=port):
         script.check_cluster(tmp_path / "empty", flags)
         with pytest.raises(SystemExit, match="delete the claim data-etcd-1"):
             script.check_cluster(data_dir, flags)
     with pytest.raises(SystemExit, match="Start etcd-0"):
         script.check_cluster(data_dir, flags)
 
-    options = {"binary": PROGRAMS / "etcd", "flags": ["--auto-join"], "data_dir": tmp_path / "new", "wait": False}
+    options = {"binary": ETCD, "flags": ["--auto-join"], "data_dir": tmp_path / "new", "wait": False}
     with start_etcd(tmp_path, name="etcd-0", peer_port=port, initial_cluster=flags.initial_cluster, **options):
         wait_until(lambda: script.ask(first, flags))
         script.check_cluster(data_dir, flags)
@@ -91,9 +92,9 @@ def test_a_first_member_that_lags_or_is_down_stops_no_member_of_its_cluster(scri
     port, data_dir = free_port(), tmp_path / "stopped"
     running, down = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{free_port()}"
     # The same peer URL gives both the same cluster ID.
-    start_etcd(tmp_path, binary=reference_binary("etcd"), peer_port=port, data_dir=data_dir).stop()
+    start_etcd(tmp_path, binary=ETCD, peer_port=port, data_dir=data_dir).stop()
 
-    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="etcd-1", peer_port=port):
+    with start_etcd(tmp_path, binary=ETCD, name="etcd-1", peer_port=port):
         script.check_cluster(data_dir, Namespace(name="etcd-3", initial_cluster=f"etcd-0={running}"))
         script.check_cluster(data_dir, Namespace(name="etcd-1", initial_cluster=f"etcd-0={down},etcd-2={running}"))
 
@@ -103,9 +104,9 @@ def test_a_first_member_that_lags_or_is_down_stops_no_member_of_its_cluster(scri
 def test_another_release_at_the_first_members_old_address_stops_no_member(script, tmp_path):
     port, data_dir = free_port(), tmp_path / "etcd-1.etcd"
     flags = Namespace(name="etcd-1", initial_cluster=f"etcd-0=http://127.0.0.1:{port}")
-    start_etcd(tmp_path, binary=reference_binary("etcd"), name="etcd-1").stop()
+    start_etcd(tmp_path, binary=ETCD, name="etcd-1").stop()
 
-    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="etcd-cart-0", peer_port=port):
+    with start_etcd(tmp_path, binary=ETCD, name="etcd-cart-0", peer_port=port):
         script.check_cluster(data_dir, flags)
     script.check_cluster(data_dir, flags)
 
@@ -120,13 +121,13 @@ def test_only_a_pod_that_has_passed_the_check_restarts_without_waiting(script, t
     port, data_dir = free_port(), tmp_path / "stopped"
     flags = Namespace(name="etcd-1", initial_cluster=f"etcd-0=http://127.0.0.1:{port}")
     assert not waits("founder")
-    start_etcd(tmp_path, binary=reference_binary("etcd"), peer_port=port, data_dir=data_dir).stop()
+    start_etcd(tmp_path, binary=ETCD, peer_port=port, data_dir=data_dir).stop()
     assert not waits("founder")
     assert waits("")
     assert waits("later")
     assert waits("later")  # a wait without an answer is no check
 
-    with start_etcd(tmp_path, binary=reference_binary("etcd"), name="etcd-0", peer_port=port):
+    with start_etcd(tmp_path, binary=ETCD, name="etcd-0", peer_port=port):
         assert not waits("later")
     assert not waits("later")
 
@@ -153,11 +154,9 @@ def test_the_check_shows_the_certificate_for_outgoing_connections(tmp_path, has_
     if has_two_certificates:
         shown = authority.issue("server").flags("peer-") + allowed.flags("peer-client-")
     flags = ["--name=etcd-1", f"--data-dir={tmp_path}/old", f"--initial-cluster=etcd-0=https://127.0.0.1:{port}"]
-    start_etcd(tmp_path, binary=reference_binary("etcd"), data_dir=tmp_path / "old").stop()
+    start_etcd(tmp_path, binary=ETCD, data_dir=tmp_path / "old").stop()
 
-    with start_etcd(
-        tmp_path, binary=reference_binary("etcd"), name="etcd-0", peer_port=port, peer_scheme="https", flags=demands
-    ):
+    with start_etcd(tmp_path, binary=ETCD, name="etcd-0", peer_port=port, peer_scheme="https", flags=demands):
         command = [sys.executable, CHART / "files/start_member.py", *flags, *shown, trust, "--version"]
         done = subprocess.run(command, env={"PATH": str(PROGRAMS)}, capture_output=True, text=True, check=False)
 

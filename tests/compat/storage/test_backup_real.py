@@ -85,8 +85,9 @@ def test_with_every_it_goes_on(server: EtcdProcess, tmp_path: Path) -> None:
     assert 3 <= len(list_archives(tmp_path)) <= 4
 
 
-def test_the_last_member_of_a_lost_majority_gives_a_snapshot(tmp_path: Path) -> None:
-    with start_etcd_cluster(tmp_path, 2, binaries=[reference_binary("etcd")] * 2) as cluster:
+@pytest.mark.parametrize("binary", [reference_binary("etcd"), ours_binary("etcd")], ids=["real", "ours"])
+def test_the_last_member_of_a_lost_majority_gives_a_snapshot(binary: Path, tmp_path: Path) -> None:
+    with start_etcd_cluster(tmp_path, 2, binaries=[binary] * 2) as cluster:
         last, lost = cluster.members
         cluster.ctl("put", "key", "value")
         wait_until(lambda: ctl(last.endpoint, "get", "key").stdout == "key\nvalue\n")

@@ -35,6 +35,8 @@ both_kinds = pytest.mark.parametrize("kind", [[], ["--incremental"]], ids=["full
 OFTEN = "--every=300ms"
 HASTY = "--dial-timeout=2s", "--command-timeout=2s"
 
+on_both = pytest.mark.parametrize("binary", [reference_binary("etcd"), ours_binary("etcd")], ids=["upstream", "ours"])
+
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
@@ -169,9 +171,10 @@ def test_an_error_names_its_cause(kind, cluster, tmp_path):
         assert "quorum" not in next(line for line in archiver.printed.splitlines() if cause in line)
 
 
+@on_both
 @pytest.mark.parametrize("password", ["", "secret"])
-def test_the_hint_about_the_quorum_needs_a_member_that_answers(password, tmp_path):
-    with start_etcd_cluster(tmp_path, 2, binaries=[reference_binary("etcd")] * 2, password=password) as cluster:
+def test_the_hint_about_the_quorum_needs_a_member_that_answers(binary, password, tmp_path):
+    with start_etcd_cluster(tmp_path, 2, binaries=[binary] * 2, password=password) as cluster:
         last, lost = cluster.members
         lost.kill()
         with service(cluster, tmp_path / "a", OFTEN, *HASTY, endpoints=last.endpoint) as archiver:
@@ -275,7 +278,7 @@ def set_alarm(cluster, member_id, alarm=rpc.CORRUPT):
         client.call(method.MAINTENANCE_ALARM, request)
 
 
-@pytest.mark.parametrize("binary", [reference_binary("etcd"), ours_binary("etcd")], ids=["upstream", "ours"])
+@on_both
 @both_kinds
 def test_a_corrupt_alarm_keeps_the_archives_until_it_is_disarmed(kind, binary, tmp_path):
     folder, flags = tmp_path / "archives", [OFTEN, "--full-every=300ms", "--keep=1", *kind]
@@ -302,9 +305,10 @@ def test_a_corrupt_alarm_keeps_the_archives_until_it_is_disarmed(kind, binary, t
     assert [history.number for history in read_histories(folder)] == [1]
 
 
-def test_the_archiver_does_not_follow_a_member_that_an_alarm_names(tmp_path):
+@on_both
+def test_the_archiver_does_not_follow_a_member_that_an_alarm_names(binary, tmp_path):
     folder = tmp_path / "archives"
-    with start_etcd_cluster(tmp_path, 1, binaries=[reference_binary("etcd")]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[binary]) as cluster:
         assert Archiver(cluster.endpoints, folder, ["--incremental"]).wait() == 0
         cluster.ctl("put", "key", "doubtful")
         set_alarm(cluster, cluster.member_ids()["m0"])
