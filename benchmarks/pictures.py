@@ -16,7 +16,7 @@ HEADLINE: Final = {
     "everyday-cpu": "everyday: CPU for an update",
     "everyday-pinned-cpu": "the same on one core",
     "everyday-p50": "everyday: latency, p50",
-    "real-paced-rss": "paced: memory",
+    "everyday-rss": "everyday: memory",
     "real-distance-follower": "5 ms apart: get at a follower",
     "real-txn-5": "transactions of 5 kB",
     "put-1x1": "puts, one at a time",

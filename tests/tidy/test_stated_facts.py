@@ -26,6 +26,7 @@ def read_figures(pages, label):
         ("[Disk writes]", "small store, 60 updates/s, kB/s", 1),
         ("[Under Kubernetes]", "those updates: mean request", 1),
         ("A new member", "a new member catches up", 1),
+        ("CPU time of an update", "everyday: CPU for an update", 1),
         ("Memory under light load", "everyday: RSS", 1),
         ("CPU time of a start", "CPU of a start", 1),
     ],
