@@ -2,14 +2,24 @@
 
 The log, the store and the snapshots are written by the shipped code. The keys of the v3 API are those of the
 simulator's model, and those of the v2 API come from `V2Model`. Each answer of the applier must be the model's.
+
+    requests, first run of a program | its second run, requests, last commit | entries that are only in the log
+                                     ^ the log may begin here
+
+The program creates its keys, so its second run is refused, but looks like the first one. In a calm history, few other
+requests are refused. The log then proves much, and the second run can be taken for the first.
 """
 
 import json
+import shutil
+from enum import Enum
 from typing import NamedTuple
 
 from etcdkit.pb import etcdserver_pb2, raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ConfState, Entry, HardState, Snapshot
 from etcdkit.server.bootstrap.recover import prepare_backend
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id
 from etcdkit.sim import requests as calls
 from etcdkit.sim.auth_model import ROLE, ROOT, SETUP, USER
 from etcdkit.sim.model import Model
@@ -23,12 +33,35 @@ from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.offline import StoreReader
+from etcdkit.storage.bolt.rewrite import rewrite_bolt
+from etcdkit.storage.schema import meta
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
+from tests.unit.storage.stored import change_in_place, import_bolt, open_migrated, open_without_checksums
 
 KEYS = [b"key/%02d" % number for number in range(24)]
 V2_KEYS = [f"/1/key{number}" for number in range(4)]
 QUEUE = "/1/queue"
+PROGRAM_KEYS = [b"program/%d" % number for number in range(8)]
+CHANGED_KEY = PROGRAM_KEYS[4]  # the second run has another value for it
+SPOILED_KEY = b"spoiled"  # its value was corrupt before it got a checksum
+FIRST_ROLE, LAST_ROLE = b"role of the first commit", b"role of the last commit"
+
+
+class Origin(Enum):
+    """Where a store comes from."""
+
+    NEW = "new"
+    OLD = "old"  # it has no checksums
+    MIGRATED = "migrated"
+    IMPORTED = "imported"
+    RESTORED = "restored"
+
+
+def corrupt(value):
+    """Return the value with another last byte, which no request has."""
+    return value[:-1] + (b"?" if value.endswith(b"!") else b"!")
 
 
 class Moment(NamedTuple):
@@ -37,6 +70,7 @@ class Moment(NamedTuple):
     revision: int
     leases: frozenset
     auth: tuple  # whether it is on, and its revision
+    roles: frozenset  # of FIRST_ROLE and LAST_ROLE
     v2: dict
 
 
@@ -76,12 +110,24 @@ def read_v2(v2store):
 class History:
     """`moments[index]` is the state after the entry at `index`."""
 
-    def __init__(self, member, random):
+    def __init__(self, member, random, origin, *, is_calm):
+        self.origin, self.is_calm = origin, is_calm
         self.model, self.v2 = Model(), V2Model()
         self.moments = []
         self.stored_revision = 1
+        self.converted_revision = 0  # the last one before the migration, the import or the restore
+        self.compacted_before_last_commit = 0
+        self.refused = []  # indexes of the entries that could have made a revision, but did not
+        self.unique_puts = []  # indexes of the plain puts that made a revision, with a value that no other has
+        self.log_start = 0  # the log has all entries after this one
+        self.spoiled_value = None
+        self.has_id_file = random.random() < 0.7 and origin != Origin.OLD
+        self.has_source = origin in (Origin.IMPORTED, Origin.RESTORED) and random.random() < 0.5
+        self._dir = DataDir(member.parent)
         self._random = random
         self._members, self._next_member = set(), 1
+        self._roles, self._old_puts = set(), []
+        self._id_file = IdFile(make_id(), began_empty=origin == Origin.NEW)
         self._term = 1
         self._encoder = kinds.InternalEncoder()
         self._v2_share = random.choice((0, 0.05, 0.3))
@@ -89,15 +135,25 @@ class History:
         self._may_compact = random.random() < 0.4
         (member / "snap").mkdir(parents=True)
         self._snapshotter = Snapshotter(str(member / "snap"))
-        metadata = etcdserver_pb2.Metadata(NodeID=1, ClusterID=2).SerializeToString()
-        self._wal = Wal.create(str(member / "wal"), metadata, segment_bytes=16_384, unsafe_no_fsync=True)
-        self._backend = Backend.open(member)
+        self._create_log()
+        self._backend = (open_without_checksums if origin in (Origin.OLD, Origin.MIGRATED) else Backend.open)(member)
+        self._v2store = V2Store()
         try:
             self._open_state()
             self._run()
         finally:
             self._backend.close()
             self._wal.close()
+        if self.has_id_file:
+            self._dir.id_file.write_bytes(self._id_file.encode())
+
+    @property
+    def has_whole_log(self):
+        return not self.log_start and self.origin != Origin.RESTORED
+
+    def index_of(self, revision):
+        """Return the index of the entry that made a revision."""
+        return next(index for index, moment in enumerate(self.moments) if moment.revision >= revision)
 
     def _open_state(self):
         backend = self._backend
@@ -106,12 +162,13 @@ class History:
         self._store = Store(backend, lessor)
         self._store.restore()
         lessor.bind(self._store)
-        self._v2store = V2Store()
+        membership = ClusterMembership(self._v2store, backend)
+        membership.recover()
         self._applier = Applier(
             store=self._store,
             lessor=lessor,
             alarms=AlarmStore(backend),
-            membership=ClusterMembership(self._v2store, backend),
+            membership=membership,
             v2store=self._v2store,
             backend=backend,
         )
@@ -120,40 +177,93 @@ class History:
         random = self._random
         self._is_killed = False
         self._remember()
-        for _ in range(random.choice((1, 3))):
-            self._add_member()
+        founders = [self._add_member() for _ in range(random.choice((1, 3)))]
         for change in SETUP:
             self._call(change)
-        for _ in range(random.randrange(120, 260)):
-            self._step()
-            if random.random() < 0.05:
-                self._store.compact_step(random.choice((3, 1000)))
-                self._backend.flush()
-            if random.random() < 0.015:
-                self._snapshot()
-        if random.random() < 0.6:
+        self._add_role(FIRST_ROLE)
+        # A restore keeps neither members nor v2 keys.
+        self._run_steps(self._call_any if self.origin == Origin.RESTORED else self._step, random.randrange(20, 60))
+
+        program = [calls.Put(key, self._unique_value()) for key in PROGRAM_KEYS]
+        self._run_program(program)
+        # With as many refusals later as puts here, the revisions of the first run fit the second one.
+        distance = random.choice((0, 0, 1, 2))
+        self._call_unique_puts(distance)
+        is_converted_early = self.origin == Origin.RESTORED or random.random() < 0.4
+        if self.origin == Origin.RESTORED:
+            self._restore(founders)
+        elif is_converted_early:
+            self._convert()
+        if self.origin != Origin.RESTORED and self.is_calm:
+            self._begin_log_again()
+        self._run_program([calls.Put(put.key, b"refused") if put.key == CHANGED_KEY else put for put in program])
+
+        step, count = (self._calm_step, 30) if self.is_calm else (self._step, random.randrange(40, 90))
+        self._run_steps(step, count)
+        if not is_converted_early:
+            self._convert(is_spoiled=self.is_calm and not distance)
+        self._run_steps(step, count)
+        if not self.is_calm and random.random() < 0.6:
             self._wal.purge(random.randrange(1, 4))
+            self.log_start = max(0, int(min(self._dir.wal.glob("*.wal")).stem.partition("-")[2], 16) - 1)
+        self._run_last_commit(refusals=distance)
         assert read_v2(self._v2store) == self.v2.keys
         self.stored_revision = self.model.revision
         self._is_killed = True  # the last entries are in the log only
         for _ in range(random.choice((0, 3, 12))):
             self._step()
 
+    def _run_steps(self, step, count):
+        random = self._random
+        for _ in range(count):
+            step()
+            if random.random() < 0.05:
+                self._store.compact_step(random.choice((3, 1000)))
+                self._backend.flush()
+            if random.random() < 0.015:
+                self._snapshot()
+
+    def _run_program(self, puts):
+        for put in puts:
+            self._call(calls.Txn((calls.Compare(put.key, calls.CREATE_REVISION, 0),), (put,), ()), self._login(ROOT))
+
+    def _run_last_commit(self, refusals):
+        """The store keeps the state before this commit, too."""
+        random = self._random
+        self._backend.flush()
+        self.compacted_before_last_commit = self.model.compacted
+        self._add_role(LAST_ROLE)
+        for _ in range(refusals):
+            self._call_refused(self._put())
+        self._call_unique_puts(random.randrange(2, 6))
+        if random.random() < 0.3:
+            self._call(calls.Compact(self.model.revision - 1), self._login(ROOT))
+
+    def _calm_step(self):
+        random = self._random
+        if random.random() < self._v2_share:
+            self._call_v2()
+        elif random.random() < 0.1:
+            self._call(calls.Txn((calls.Compare(b"absent", calls.VERSION, 0),), (self._put(),), ()), self._login(ROOT))
+        else:
+            self._call(self._put(), self._login(ROOT))
+
     def _step(self):
         random = self._random
         if random.random() < self._v2_share:
             self._call_v2()
         elif random.random() < self._surprise_share:
-            random.choice([self._call_surprise] * 8 + [self._change_members, self._change_leader])()
+            random.choice([self._call_surprise] * 8 + [self._call_repeat, self._change_members, self._change_leader])()
         else:
             self._call(self._put(), self._login(ROOT))
 
     # -- requests
 
     def _value(self):
+        return b"the same" if self._random.random() < 0.1 else self._unique_value()
+
+    def _unique_value(self):
         random = self._random
-        if random.random() < 0.1:
-            return b"the same"
         size = random.choices((10, 300, 900, 5000), (30, 60, 8, 2))[0]
         return b"%x" % random.getrandbits(4 * size)
 
@@ -162,6 +272,30 @@ class History:
 
     def _login(self, user):
         return (user, self.model.auth.revision) if self.model.auth.is_enabled else (b"", 0)
+
+    def _call_any(self):
+        if self._random.random() < self._surprise_share:
+            self._call_surprise()
+        else:
+            self._call(self._put(), self._login(ROOT))
+
+    def _call_unique_puts(self, count):
+        for _ in range(count):
+            self._call(calls.Put(self._random.choice(KEYS), self._unique_value()), self._login(ROOT))
+
+    def _call_refused(self, put):
+        self._call(calls.Txn((calls.Compare(b"absent", calls.VERSION, 1),), (put,), ()), self._login(ROOT))
+
+    def _call_repeat(self):
+        """Repeat an earlier put in a branch that does not run, as a second call of Lock does."""
+        if self._old_puts:
+            index, put = self._random.choice(self._old_puts)
+            self.unique_puts = [each for each in self.unique_puts if each != index]
+            self._call_refused(put)
+
+    def _add_role(self, name):
+        self._roles.add(name)
+        self._call(calls.AuthChange(kinds.AUTH_ROLE_ADD, name), self._login(ROOT))
 
     def _call_surprise(self):
         random, model = self._random, self.model
@@ -199,7 +333,13 @@ class History:
         return self._encoder.encode_for(AuthInfo(*login), kind, 1 << 40, message.SerializeToString())
 
     def _call(self, request, login=(b"", 0)):
+        index, revision = len(self.moments), self.model.revision
         expected = self.model.apply(request, login)
+        if self.model.revision == revision:
+            self.refused += [index] * isinstance(request, calls.Op | calls.LeaseRevoke)
+        elif isinstance(request, calls.Put) and request.value != b"the same":
+            self.unique_puts.append(index)
+            self._old_puts.append((index, request))
         answer = self._append(self._encode(request, login))
         assert self._is_killed or calls.read_answer(request, answer) == expected, request
 
@@ -224,6 +364,7 @@ class History:
             type=raft_pb2.ConfChangeAddNode, node_id=member.id, context=member.to_json().encode()
         )
         self._append(change.SerializeToString(), ENTRY_CONF_CHANGE)
+        return Entry(self._term, len(self.moments) - 1, ENTRY_CONF_CHANGE, change.SerializeToString())
 
     def _change_members(self):
         random = self._random
@@ -249,7 +390,74 @@ class History:
         self._term += 1
         self._append(b"")
 
+    # -- conversions of the store
+
+    def _convert(self, *, is_spoiled=False):
+        """Migrate or import the store, if that is its origin."""
+        if self.origin not in (Origin.MIGRATED, Origin.IMPORTED):
+            return
+        if is_spoiled:
+            self.spoiled_value = b"%032x" % self._random.getrandbits(128)
+            self._call(calls.Put(SPOILED_KEY, self.spoiled_value), self._login(ROOT))
+        self._backend.close()
+        if self.origin == Origin.IMPORTED:
+            self._export()
+        if is_spoiled:
+            change_in_place(self._dir.db, self.spoiled_value, corrupt(self.spoiled_value))
+        if self.origin == Origin.IMPORTED:
+            self._import()
+        self._backend = open_migrated(self._dir.member)
+        self.converted_revision = self.model.revision
+        self._open_state()
+
+    def _restore(self, founders):
+        """Go on as a new cluster, whose log begins with the entries that add its members."""
+        self._backend.close()
+        self._export({meta.CONSISTENT_INDEX: meta.encode_u64(len(founders))})
+        self._import()
+        self._id_file = self._id_file._replace(has_unlogged_data=True)
+        self._backend = Backend.open(self._dir.member)
+        self._open_state()
+        self.converted_revision = self.model.revision
+        self.moments = self.moments[-1:] * (len(founders) + 1)
+        self.refused, self.unique_puts = [], []
+        self._old_puts = [(0, put) for _, put in self._old_puts]
+        self._remove_log()
+        self._wal.persist(self._wal.encode(founders, HardState(self._term, 0, len(founders))))
+        self._snapshot()
+
+    def _export(self, changed_meta=()):
+        """Replace the store by a bbolt file."""
+        bolt = self._dir.snap / "bolt"
+        with StoreReader(self._dir.db) as reader:
+            items = dict(item for items in reader.iterate(b"meta") for item in items) | dict(changed_meta)
+            rewrite_bolt(reader, bolt, {b"meta": sorted(items.items())})
+        bolt.replace(self._dir.db)
+
+    def _import(self):
+        self._id_file = self._id_file._replace(import_digest=digest_of_file(self._dir.db))
+        if self.has_source:
+            shutil.copy(self._dir.db, self._dir.imported_db)
+        import_bolt(self._dir.db, self._dir.member)
+
     # -- files
+
+    def _create_log(self):
+        metadata = etcdserver_pb2.Metadata(NodeID=1, ClusterID=2).SerializeToString()
+        self._wal = Wal.create(str(self._dir.wal), metadata, segment_bytes=16_384, unsafe_no_fsync=True)
+
+    def _remove_log(self):
+        self._wal.close()
+        shutil.rmtree(self._dir.wal)
+        for path in self._dir.snap.glob("*.snap"):
+            path.unlink()
+        self._create_log()
+
+    def _begin_log_again(self):
+        """Leave the log as after a purge that ends exactly here."""
+        self._remove_log()
+        self._snapshot()
+        self.log_start = len(self.moments) - 1
 
     def _append(self, data, entry_type=0):
         """Write an entry that the models have already; return the applier's answer."""
@@ -268,7 +476,8 @@ class History:
     def _remember(self):
         model = self.model
         auth = model.auth.is_enabled, model.auth.revision
-        self.moments.append(Moment(model.revision, frozenset(model.leases), auth, dict(self.v2.keys)))
+        leases, roles = frozenset(model.leases), frozenset(self._roles)
+        self.moments.append(Moment(model.revision, leases, auth, roles, dict(self.v2.keys)))
 
     def _snapshot(self):
         index, members = len(self.moments) - 1, ConfState(sorted(self._members))

@@ -1,9 +1,8 @@
-"""The rescue after random damage to the files of random histories: it invents nothing, and names all that it lacks.
+"""The rescue after damage to the files of random histories.
+
+It invents nothing, names all that it lacks, keeps what the files prove, and calls no intact value corrupt.
 
 ETCDKIT_RESCUE_SEEDS is the number of seeds (`make rescue-model`). Each history is damaged in several ways.
-
-Two kinds of damage leave no trace and are not made: other bytes than zeros inside a value that the
-log does not reach back to, and zeros from the end of a record to the end of the log.
 """
 
 import os
@@ -18,80 +17,42 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import rescue
-from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, PageFile, kind_of, read_free_pages
 from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
-from tests.model.member_history import KEYS, History, read_v2
+from tests.model import member_damage
+from tests.model.member_damage import Damage
+from tests.model.member_history import (
+    CHANGED_KEY,
+    FIRST_ROLE,
+    LAST_ROLE,
+    SPOILED_KEY,
+    History,
+    Origin,
+    corrupt,
+    read_v2,
+)
 
-SEEDS = int(os.environ.get("ETCDKIT_RESCUE_SEEDS", "8"))
-DAMAGES_PER_SEED = 6
-SECTOR = 512
-
-
-def overwrite(path, offset, content):
-    with path.open("r+b") as file:
-        file.seek(offset)
-        file.write(content)
-
-
-def damage_store(member, random):
-    paths = list(member.glob("snap/db"))
-    kind = random.choice(["page", "page", "page", "noise", "sector", "sector", "meta", "cut", "lost"])
-    if not paths or kind == "lost":
-        (member / "snap/db").unlink(missing_ok=True)
-        return "store lost"
-    file = PageFile(paths[0])
-    free = (file.roots and read_free_pages(file, file.roots[0])) or set()
-    pages = [number for number in range(2, file.count_pages()) if number not in free]
-    if kind == "noise":
-        pages = [number for number in pages if kind_of(file.read_page(number)) in (BRANCH, LEAF)]
-    file.close()
-    size = file.page_bytes
-    offset = size * (random.randrange(2) if kind == "meta" or not pages else random.choice(pages))
-    if kind == "cut":
-        os.truncate(paths[0], offset)
-    elif kind == "sector":
-        offset += random.randrange(0, size, SECTOR)
-        overwrite(paths[0], offset, bytes(SECTOR))
-    else:
-        overwrite(paths[0], offset, random.randbytes(size) if kind == "noise" else bytes(size))
-    return f"store: {kind} at {offset}"
-
-
-def damage_log(member, random):
-    segments = [path for path in sorted(member.glob("wal/*.wal")) if path.read_bytes().strip(b"\0")]
-    kind = random.choice(["bit", "bit", "sector", "sector", "noise", "cut", "segment", "snapshot", "lost"])
-    if not segments or kind == "lost":
-        shutil.rmtree(member / "wal", ignore_errors=True)
-        return "log lost"
-    if kind == "snapshot":
-        for path in sorted(member.glob("snap/*.snap"))[-1:]:
-            overwrite(path, 20, random.randbytes(30))
-        return "snapshot garbled"
-    path = random.choice([*segments, segments[-1]])
-    content = path.read_bytes().rstrip(b"\0")
-    offset = random.randrange(len(content))
-    if kind == "segment":
-        path.unlink()
-    elif kind == "cut":
-        os.truncate(path, offset)
-    elif kind == "bit":
-        overwrite(path, offset, bytes([content[offset] ^ 1 << random.randrange(8)]))
-    elif kind == "sector" and offset // SECTOR < (len(content) - 1) // SECTOR:
-        overwrite(path, offset // SECTOR * SECTOR, bytes(SECTOR))
-    else:
-        overwrite(path, offset, random.randbytes(100))
-    return f"log: {kind} at {offset} of {path.name}"
+SEEDS = int(os.environ.get("ETCDKIT_RESCUE_SEEDS", "10"))
+DAMAGES_IF_CALM = [
+    member_damage.damage_at_random,
+    member_damage.damage_a_value,
+    member_damage.damage_a_repeated_value,
+    member_damage.damage_a_spoiled_value,
+    member_damage.damage_a_role,
+    member_damage.damage_older_checksums,
+]
+DAMAGES_OTHERWISE = [*[member_damage.damage_at_random] * 6, member_damage.damage_a_value]
+NEWEST = 1 << 60
 
 
 class Outcome:
     """The result of a rescue, and what its report says."""
 
     def __init__(self, rescued):
-        self.report = report_of(rescued)
+        self.report = report = report_of(rescued)
         self.v2 = read_v2(rescued.v2store)
         self.buckets = {
             name: dict(item for items in rescued.database.iterate(name.encode()) for item in items)
-            for name in ("key", "lease", "auth")
+            for name in ("key", "lease", "auth", "authRoles")
         }
         self.records = [
             (decode_revision(record)[0], KeyValue.FromString(stored), is_tombstone(record))
@@ -99,40 +60,74 @@ class Outcome:
         ]
         newest = {kv.key: None if is_deleted else kv for _, kv, is_deleted in self.records}
         self.keys = {key: kv for key, kv in newest.items() if kv is not None}
-        gaps = re.findall(r"MISSING: keys written between revision (\d+) and (\d+|the newest)", self.report)
-        self.key_gaps = [range(int(first), int(last) + 1 if last.isdigit() else 1 << 60) for first, last in gaps]
-        self.suspects = {key.encode() for key in re.findall(r"UNCERTAIN: the value of '(.*)' at", self.report)}
 
-    def numbers(self, pattern):
-        return [int(number) for number in re.findall(pattern, self.report)]
+        def numbers(pattern):
+            return [int(number) for number in re.findall(pattern, report)]
 
-    def exact_index(self, last_index):
-        """Return the last entry that the report claims to have."""
-        lacking = self.numbers(r"MISSING: entr(?:y|ies) (\d+)")
-        return min(
-            last_index, *(index - 1 for index in lacking), *self.numbers(r"written after raft index (\d+)"), 1 << 60
-        )
+        def ranges(pattern):
+            gaps = re.findall(
+                pattern.replace("GAP", r"keys written between revision (\d+) and (\d+|the newest)"), report
+            )
+            return [range(int(first), int(last) + 1 if last.isdigit() else NEWEST) for first, last in gaps]
+
+        self.key_gaps = ranges("MISSING: GAP")
+        self.doubtful_gaps = ranges("UNCERTAIN: GAP")
+        self.suspects = set(numbers(r"UNCERTAIN: the value of .* at revision (\d+)"))
+        self.contradicted = set(numbers(r"at revision (\d+) is corrupt"))
+        self.unchecked_until = max(numbers(r"values up to revision (\d+)"), default=0)
+        self.lost_buckets = set(re.findall(r"MISSING: some of the bucket (\w+)", report))
+        self.lacks_key_checksums = bool(re.search(r"in the buckets: .*\bkey\b", report))
+        self.lacks_start = "the keys with which this member was restored" in report
+        self.lacks_v2_start = "the keys of the v2 API with which" in report
+        self.doubts_access_control = "UNCERTAIN: access control" in report
+        self.has_unfinished_commit = "a commit that a crash interrupted" in report
+        self.first_uncommitted = min(numbers(r"UNCERTAIN: entr(?:y|ies) (\d+).*taken as committed"), default=None)
+        ends = numbers(r"written after raft index (\d+)")
+        # The last entry that the report claims to have.
+        self.index = min([*ends, *(index - 1 for index in numbers(r"MISSING: entr(?:y|ies) (\d+)")), NEWEST])
+        self.v2_index = min([*ends, *numbers(r"v2 API after raft index (\d+)"), NEWEST])
+
+    def list_corrupt(self, history, damage):
+        """Return the revisions whose value has a changed byte."""
+        wrong = {*damage.values.values(), history.spoiled_value and corrupt(history.spoiled_value)}
+        return [revision for revision, kv, _ in self.records if kv.value in wrong]
 
 
-def check_nothing_is_invented(history, outcome):
+def check_nothing_is_invented(history, damage, outcome):
     changes = history.model.changes
     written = {change for revision in changes for change in revision}
+    corrupt_revisions = outcome.list_corrupt(history, damage)
     for revision, kv, is_deleted in outcome.records:
         change = (kv.key, None if is_deleted else kv.value)
-        if kv.key in outcome.suspects or (is_deleted and outcome.key_gaps and revision > history.stored_revision):
+        if is_named(revision, outcome) or (is_deleted and outcome.key_gaps and revision > history.stored_revision):
             continue
-        assert change in written, revision
-        if revision <= history.stored_revision and not outcome.key_gaps:
-            assert change in changes[revision]
+        if revision in corrupt_revisions:
+            # Only the log can show what was corrupt before an import, and only if it is aligned with the store's end.
+            is_aligned = damage.is_exact and history.stored_revision not in damage.values
+            is_untraceable = history.origin == Origin.IMPORTED and kv.key == SPOILED_KEY and not is_aligned
+            assert revision <= outcome.unchecked_until or outcome.lacks_key_checksums or is_untraceable, revision
+        elif change == (CHANGED_KEY, b"refused"):
+            assert history.origin == Origin.OLD or outcome.lacks_key_checksums
+        else:
+            assert change in written, revision
+            if revision <= history.stored_revision and not outcome.key_gaps:
+                assert change in changes[revision]
 
 
-def check_differences_are_named(history, outcome):
+def is_named(revision, outcome):
+    return revision in outcome.suspects or any(revision in gap for gap in outcome.doubtful_gaps)
+
+
+def check_differences_are_named(history, damage, outcome):
     model, last_index = history.model, len(history.moments) - 1
-    moment = history.moments[outcome.exact_index(last_index)]
+    moment = history.moments[min(outcome.index, last_index)]
     expected = model.history[moment.revision]
-    is_ahead = "a commit that a crash interrupted" in outcome.report or "bucket meta" in outcome.report
-    for key in set(KEYS) - outcome.suspects:
+    is_ahead = outcome.has_unfinished_commit or "meta" in outcome.lost_buckets
+    judged = outcome.list_corrupt(history, damage)  # by `check_nothing_is_invented`
+    for key in sorted({key for changes in model.changes for key, _ in changes}):
         kv, item = outcome.keys.get(key), expected.get(key)
+        if kv and (is_named(kv.mod_revision, outcome) or kv.mod_revision in judged or kv.value == b"refused"):
+            continue
         if not outcome.key_gaps and not is_ahead:
             assert (kv and (key, kv.value, kv.create_revision, kv.mod_revision, kv.version)) == item
             continue
@@ -141,62 +136,104 @@ def check_differences_are_named(history, outcome):
         allowed = [item and item[1]] + [dict(model.changes[at])[key] for at in revisions if is_ahead and at > last]
         in_gaps = [at for at in revisions if (at == last or is_ahead) and any(at in gap for gap in outcome.key_gaps)]
         assert (kv and kv.value) in allowed or in_gaps, key
-    if "bucket lease" not in outcome.report and not is_ahead:
+    if "lease" not in outcome.lost_buckets and not is_ahead:
         assert {int.from_bytes(key, "big") for key in outcome.buckets["lease"]} == moment.leases
-    if "bucket auth" not in outcome.report and not is_ahead:
+    if not outcome.doubts_access_control and not is_ahead:
         auth = outcome.buckets["auth"]
         assert (
             auth.get(b"authEnabled") == b"\1",
             int.from_bytes(auth.get(b"authRevision", b"\1"), "big"),
         ) == moment.auth
-    v2_index = min(last_index, *outcome.numbers(r"(?:v2 API|written) after raft index (\d+)"), 1 << 60)
-    assert outcome.v2 == history.moments[v2_index].v2
+        assert outcome.buckets["authRoles"].keys() & {FIRST_ROLE, LAST_ROLE} == moment.roles
 
 
-def check(history, data_dir, damages):
+def check_no_false_alarm(history, damage, outcome):
+    """Repeats may cause one only if nothing contradicts them: no checksum, no second file, and no later put."""
+    stored_index = history.index_of(history.stored_revision)
+    refused = max((index for index in history.refused if index <= stored_index), default=0)
+    has_later_put = any(history.log_start < index < refused for index in history.unique_puts)
+    has_checksums = history.origin == Origin.NEW and history.has_id_file
+    # The same repeats would contradict a file that was imported after them.
+    has_older_source = history.has_source and history.index_of(history.converted_revision) <= history.log_start
+    if has_checksums or has_older_source or has_later_put:
+        assert outcome.contradicted <= set(outcome.list_corrupt(history, damage))
+
+
+def is_proven_by_log(history, revision):
+    """Return whether the log has two puts on each side of a record and its neighbours, and no refusal among them."""
+    index, stored_index = history.index_of(revision), history.index_of(history.stored_revision)
+    earlier = [each for each in history.unique_puts if history.log_start < each < history.index_of(revision - 1)][-2:]
+    later = [each for each in history.unique_puts if index < each <= stored_index][:2]
+    if len(earlier + later) < 4 or any(earlier[0] < each < later[1] for each in history.refused):
+        return False
+    # The state before the last commit must have them, too, if only that one has the revisions before them.
+    older_end = next(index for index, moment in enumerate(history.moments) if LAST_ROLE in moment.roles)
+    compacted = history.compacted_before_last_commit if later[1] < older_end else history.model.compacted
+    return history.moments[earlier[0]].revision > compacted
+
+
+def check_nothing_is_given_up(history, damage, outcome):
+    """The log is whole, and the store has checksums."""
+    if history.is_calm and len(damage.values) == 1 and not damage.role:
+        [revision] = damage.values
+        is_spoiled = history.model.changes[revision][0][0] == SPOILED_KEY
+        # A store does not note up to which revision it was imported, so such a checksum counts.
+        if is_proven_by_log(history, revision) and not (is_spoiled and history.origin == Origin.IMPORTED):
+            # After a compaction, only the older state can be filled. A suspect may end the replay from there.
+            is_compacted = history.model.compacted != history.compacted_before_last_commit
+            assert not outcome.key_gaps or (is_compacted and outcome.suspects)
+    if damage.role == LAST_ROLE:  # the state before the last commit has whole roles
+        assert not outcome.doubts_access_control
+    if not damage.role:
+        intact = set(range(max(2, history.model.compacted + 1), history.stored_revision + 1)) - damage.values.keys()
+        assert intact <= {revision for revision, _, _ in outcome.records}
+
+
+def look(data_dir, damage):
+    """Return the outcome of a rescue; None if nothing is left."""
     try:
         with rescue(DataDir(data_dir), data_dir.with_name("scratch")) as rescued:
-            outcome = Outcome(rescued)
+            return Outcome(rescued)
     except StorageError as error:
-        assert "neither keys nor a log" in str(error) and len(damages) > 1
+        assert "neither keys nor a log" in str(error) and damage.in_store and damage.in_log
         return None
-    print(damages, outcome.report, sep="\n")
+
+
+def check(history, damage, outcome):
+    print(damage, outcome.report, sep="\n")
     assert ("Nothing is missing" in outcome.report) != bool(re.search("MISSING|UNCERTAIN|not noticed", outcome.report))
-    if any(kv.value == b"never committed" for _, kv, _ in outcome.records) or "taken as committed" in outcome.report:
-        [first] = outcome.numbers(r"UNCERTAIN: entr(?:y|ies) (\d+).*taken as committed")
-        if any(kv.value == b"never committed" for _, kv, _ in outcome.records):
-            assert all(
-                at > history.moments[first - 1].revision for at, kv, _ in outcome.records if b"never" in kv.value
-            )
-            return outcome
-    check_nothing_is_invented(history, outcome)
-    check_differences_are_named(history, outcome)
-    return outcome
+    if uncommitted := [revision for revision, kv, _ in outcome.records if kv.value == b"never committed"]:
+        assert min(uncommitted) > history.moments[outcome.first_uncommitted - 1].revision
+        return
+    check_nothing_is_invented(history, damage, outcome)
+    lacks_restored_keys = outcome.lacks_start or (history.origin == Origin.RESTORED and not outcome.index)
+    if not lacks_restored_keys:
+        check_differences_are_named(history, damage, outcome)
+    if not outcome.lacks_v2_start:
+        assert outcome.v2 == history.moments[min(outcome.v2_index, len(history.moments) - 1)].v2
+    if damage.is_exact:
+        check_no_false_alarm(history, damage, outcome)
+    if damage.is_exact and damage.values and history.origin != Origin.OLD:
+        check_nothing_is_given_up(history, damage, outcome)
+    if (history.has_whole_log and not damage.in_log) or (damage == Damage() and not outcome.suspects):
+        assert "MISSING" not in outcome.report and not outcome.suspects
+    if history.has_whole_log and damage.is_exact:
+        assert not outcome.list_corrupt(history, damage)
+
+
+def make_cases(seed, folder):
+    """Yield a history, a directory with its files, and the damage in them. The first one has none."""
+    random, origins = Random(seed), list(Origin)
+    history = History(folder / "whole/member", random, origins[seed % len(origins)], is_calm=seed % 2 == 1)
+    yield history, folder / "whole", Damage()
+    for number, inflict in enumerate(DAMAGES_IF_CALM if history.is_calm else DAMAGES_OTHERWISE):
+        copy = shutil.copytree(folder / "whole", folder / f"copy{number}")
+        yield history, copy, inflict(history, copy / "member", random)
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_a_rescue_gives_what_the_member_had_or_names_the_difference(seed, tmp_path):
-    random = Random(seed)
-    history = History(tmp_path / "whole/member", random)
-    whole = check(history, tmp_path / "whole", [])
-    assert "MISSING" not in whole.report and not whole.suspects
-    has_whole_log = any((tmp_path / "whole/member/wal").glob("0000000000000000-*"))
-
-    for _ in range(DAMAGES_PER_SEED):
-        copy = tmp_path / "copy"
-        shutil.copytree(tmp_path / "whole", copy)
-        store_count, log_count = random.choice([(1, 0), (1, 0), (2, 0), (0, 1), (0, 2), (1, 1), (1, 1), (3, 3)])
-        damages = [
-            inflict(copy / "member", random) for inflict in [damage_store] * store_count + [damage_log] * log_count
-        ]
-        outcome = check(history, copy, damages)
-        if has_whole_log and not log_count:
-            assert "MISSING" not in outcome.report and not outcome.suspects
-        shutil.rmtree(copy)
-    if has_whole_log:
-        stored = [kv.value for at, kv, _ in whole.records if kv.value and at <= history.stored_revision]
-        value = random.choice(stored)
-        path = (tmp_path / "whole") / "member/snap/db"
-        path.write_bytes(path.read_bytes().replace(value, value[:-1] + b"!"))
-        assert check(history, tmp_path / "whole", ["a changed byte"]).keys == whole.keys
-    shutil.rmtree(tmp_path / "whole")
+    for history, data_dir, damage in make_cases(seed, tmp_path / "cases"):
+        if outcome := look(data_dir, damage):
+            check(history, damage, outcome)
+    shutil.rmtree(tmp_path / "cases")
