@@ -28,6 +28,7 @@ from etcdkit.raft.constants import MSG_VOTE_RESP
 from etcdkit.raft.raft import Raft
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.sim.requests import OwnRequest, read_own_request
+from etcdkit.sim.rules.access import AccessRecords
 from etcdkit.sim.rules.attempts import Attempts
 from etcdkit.sim.rules.configurations import Configurations
 from etcdkit.sim.rules.logs import LeaderLogs
@@ -70,6 +71,7 @@ class SharedHistory:
         self.configurations = Configurations()
         self.attempts = Attempts()
         self.states = StateSummaries()
+        self.access = AccessRecords()
         self.promises = LeasePromises()
         self.read_rounds: dict[tuple[int, bytes], BegunRound] = {}  # by member and context
 
@@ -91,6 +93,9 @@ class SharedHistory:
     @property
     def last_index(self) -> int:
         return len(self._entries) - 1
+
+    def list_applied(self, after: int) -> list[Entry]:
+        return self._entries[after + 1 :]
 
     @property
     def has_had_leader(self) -> bool:

@@ -24,6 +24,8 @@ CLIENT_SECONDS_MAX: Final = 0.005
 PATIENCE_SECONDS: Final = 3.5
 # Errors of the state machine: part of the result, the same on every member.
 APPLIED_ERRORS: Final = (
+    "AuthFailed",
+    "AuthNotEnabled",
     "Compacted",
     "FutureRev",
     "InvalidAuthMgmt",
@@ -31,8 +33,10 @@ APPLIED_ERRORS: Final = (
     "LeaseExist",
     "LeaseNotFound",
     "NoSpace",
+    "PermissionNotGiven",
     "PermissionNotGranted",
     "RoleAlreadyExist",
+    "RoleEmpty",
     "RoleNotFound",
     "RoleNotGranted",
     "RootRoleNotExist",

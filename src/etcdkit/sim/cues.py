@@ -57,6 +57,7 @@ class Rare(StrEnum):
     SNAPSHOT_BEFORE_APPLY = "a snapshot arrives while entries wait to be applied"
     SNAPSHOT_DURING_SNAPSHOT = "a snapshot arrives while another is saved or installed"
     SNAPSHOT_WITHOUT_ROOM = "a snapshot meets a full disk"
+    DISK_FAILURE = "a write or a sync fails"
     SPILLED_ENTRIES = "a follower needs entries that have left the memory"
 
     TWO_CHANGES = "a membership change is proposed while another is in flight"

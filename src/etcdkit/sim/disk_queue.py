@@ -6,11 +6,12 @@ Jobs run one after the other, each at the end of its delay. While the disk hangs
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.sim.clock import ProcessKilled, ProcessLoop
-from etcdkit.sim.wal import VirtualWal
+from etcdkit.sim.wal import DiskFailure, VirtualWal
 
 # The nemesis may end a hang early, so it is checked this often.
 LOOK_AGAIN_SECONDS: Final = 0.05
@@ -97,7 +98,8 @@ class DiskQueue:
     def close(self) -> None:
         """Finish the queued jobs, as the real thread does at a clean stop."""
         for job, _ in self._jobs:
-            self._work(job)
+            with suppress(DiskFailure):
+                self._work(job)
         self._jobs.clear()
 
     def interrupt(self, wal: VirtualWal, steps: int) -> None:
@@ -107,7 +109,7 @@ class DiskQueue:
         wal.tear = steps
         try:
             self._work(self._jobs[0][0])
-        except ProcessKilled:
+        except (ProcessKilled, DiskFailure):
             return
         except Exception as error:
             raise InvariantError(f"a job of the disk failed: {error!r}") from error

@@ -42,7 +42,7 @@ from etcdkit.sim.peers import VirtualPeers
 from etcdkit.sim.requests import ClientOperation, LeaseQuery, Put, Range, Renew, V2Call, to_proposal, to_request_v2
 from etcdkit.sim.server import ObservedServer
 from etcdkit.sim.settings import Settings
-from etcdkit.sim.wal import VirtualSnapshotter, VirtualWal
+from etcdkit.sim.wal import DiskFailure, VirtualSnapshotter, VirtualWal
 from etcdkit.sim.watches import WatchStreams
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import SLICE_KVS, Answer
@@ -137,6 +137,7 @@ class SimulatedProcess:
             self.server.applier.slow_down(
                 log, settings.replay_seconds * self._rng.choice((0.0, 0.3, 1.0)), self.loop.time
             )
+        self.wal.fails_instead = settings.has_failing_disks
         if context.faults.forgets_index:
             self.server.state.applier._consistent_index = recovered.snapshot.index
 
@@ -225,13 +226,18 @@ class SimulatedProcess:
         server.fatal.add_done_callback(self._end)
         await server.start(listener)
         server.be_elected_soon()
-        with suppress(Stopped):
+        with suppress(Stopped, DiskFailure):
             await server.publish((f"http://member-{self.number}:2379",), self.prepare)
 
     def _end(self, fatal: Any) -> None:
         if isinstance(fatal.result(), MemberRemoved):
             self.is_removed = True
             self._on_exit(self)
+        elif isinstance(fatal.result(), DiskFailure):
+            if self.is_stopping:  # it may be waiting for a leader transfer
+                self._on_exit(self)
+            else:
+                self.stop()
 
     @property
     def application(self) -> Application:
@@ -329,6 +335,8 @@ class SimulatedProcess:
 
     def _receive(self, message: Message, tables: Tables | None) -> None:
         assert self.peers is not None
+        if self.server.raft_loop.has_failed:  # it exits in this moment, and the rules of a step do not hold for it
+            return
         if not self.peers.receive(message, tables):
             self._context.network.tell_removed(self.member_id, message.from_)
 
@@ -367,7 +375,7 @@ class SimulatedProcess:
             await self.server.refuse_requests()
             await self.server.stop()
             self.server.close()
-        except ProcessKilled:  # a task keeps the exception to itself
+        except (ProcessKilled, DiskFailure):  # a task keeps the exception to itself
             pass
         self._on_exit(self)
 

@@ -7,6 +7,7 @@ of `ClientOperation`s.
 
 from __future__ import annotations
 
+from base64 import b64encode
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -14,6 +15,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.auth_pb2 import Permission, UserAddOptions
 from etcdkit.pb.kv_pb2 import KeyValue
+from etcdkit.pb.raft_internal_pb2 import InternalAuthenticateRequest
 from etcdkit.pb.raft_values import Entry
 from etcdkit.sim.values import expand, shorten
 from etcdkit.state.apply.v2_requests import V2Answer
@@ -192,6 +194,7 @@ class AuthChange:
     key: bytes = b""
     end: bytes = b""
     access: Permission.Type.ValueType = READ_WRITE
+    password: bytes = b""  # it stands for its hash
 
 
 LeaseCall = Renew | LeaseQuery
@@ -302,7 +305,14 @@ def to_proposal(request: Request) -> tuple[int, Any]:
 
 def _auth_message(request: AuthChange) -> Any:
     if request.kind == kinds.AUTH_USER_ADD:
-        return rpc_pb2.AuthUserAddRequest(name=request.name, options=UserAddOptions(no_password=True))
+        options = UserAddOptions(no_password=not request.password)
+        return rpc_pb2.AuthUserAddRequest(
+            name=request.name, hashedPassword=b64encode(request.password), options=options
+        )
+    if request.kind == kinds.AUTH_USER_CHANGE_PASSWORD:
+        return rpc_pb2.AuthUserChangePasswordRequest(name=request.name, hashedPassword=b64encode(request.password))
+    if request.kind == kinds.AUTHENTICATE:
+        return InternalAuthenticateRequest(name=request.name, simple_token=request.name)
     if request.kind == kinds.AUTH_ROLE_ADD:
         return rpc_pb2.AuthRoleAddRequest(name=request.name)
     if request.kind == kinds.AUTH_USER_GRANT_ROLE:
@@ -315,7 +325,9 @@ def _auth_message(request: AuthChange) -> Any:
         return rpc_pb2.AuthUserRevokeRoleRequest(name=request.name, role=request.role)
     if request.kind == kinds.AUTH_ROLE_GRANT_PERMISSION:
         permission = Permission(permType=request.access, key=request.key, range_end=request.end)
-        return rpc_pb2.AuthRoleGrantPermissionRequest(name=request.role, perm=permission)
+        return rpc_pb2.AuthRoleGrantPermissionRequest(
+            name=request.role, perm=permission if request.key or request.end else None
+        )
     if request.kind == kinds.AUTH_ROLE_REVOKE_PERMISSION:
         return rpc_pb2.AuthRoleRevokePermissionRequest(role=request.role, key=request.key, range_end=request.end)
     if request.kind == kinds.AUTH_ENABLE:

@@ -23,6 +23,7 @@ from etcdkit.sim.cluster import OperatorRequest, SimulatedCluster
 from etcdkit.sim.cues import Rare
 from etcdkit.sim.faults import NO_FAULTS, Faults
 from etcdkit.sim.initial_root import has_initial_root, run_initial_root
+from etcdkit.sim.log_histories import check_log_history
 from etcdkit.sim.nemesis import Nemesis
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import (
@@ -36,6 +37,8 @@ from etcdkit.sim.requests import (
     Renew,
     Request,
 )
+from etcdkit.sim.rules.alarms import check_alarms
+from etcdkit.sim.rules.damage import check_last_write
 from etcdkit.sim.second_cluster import add_neighbour, found_again
 from etcdkit.sim.self_repair import RepairingCluster
 from etcdkit.sim.settings import (
@@ -46,9 +49,11 @@ from etcdkit.sim.settings import (
     choose_settings,
     has_auto_join,
     has_corrupt_stores,
+    has_failing_disks,
     has_versions,
     with_auto_join,
     with_corrupt_stores,
+    with_failing_disks,
     with_versions,
 )
 from etcdkit.sim.swarm import vary
@@ -71,6 +76,9 @@ PEACE_SECONDS: Final = 1.0
 PROBES_MAX: Final = 3
 # Longer than the timeout of a request.
 OPERATOR_SECONDS: Final = 10.0
+# One of so many seeds also reads WALs that no member has written: so many of each kind.
+OWN_LOGS_EVERY: Final = 5
+OWN_LOGS: Final = 8
 # Most faults that one run reports.
 FAULTS_TOLD_MAX: Final = 5
 
@@ -123,11 +131,14 @@ class Run:
             chosen = with_versions(chosen, random.Random(f"versions {seed}"))
         elif has_corrupt_stores(seed):
             chosen = with_corrupt_stores(chosen)
+        elif has_failing_disks(seed):
+            chosen = with_failing_disks(chosen)
         self.settings = settings or chosen
         self.schedule = Schedule()
         self.trace = Trace(self.schedule)
         self._faults = faults
         self._has_initial_root = settings is None and has_initial_root(seed)
+        self._log_rng = random.Random(f"logs {seed}") if settings is None and seed % OWN_LOGS_EVERY == 0 else None
         self.cluster: SimulatedCluster | None = None
 
     def find_fault(self) -> str:
@@ -136,6 +147,8 @@ class Run:
             self._run()
             if self._has_initial_root:
                 self._run_initial_root()
+            if self._log_rng is not None:
+                _check_own_logs(self._log_rng)
         except Fault as fault:
             return str(fault)
         except Exception as error:  # any error of a member or a check is a fault
@@ -177,6 +190,8 @@ class Run:
             if isinstance(cluster, AutoJoinCluster) and self.settings.second_cluster:
                 self.trace.add(0, self.settings.second_cluster)
                 (add_neighbour if self.settings.second_cluster == NEIGHBOUR else found_again)(cluster, rng)
+            elif self.settings.alarm_share:
+                check_alarms(next(iter(cluster.processes.values())).server.state.applier)
 
     def _run_initial_root(self) -> None:
         """Run a second cluster, with a time of its own. After a fault, its trace replaces that of the first."""
@@ -358,6 +373,8 @@ class Run:
                 process.server.raft.applied_index == last for process in cluster.running()
             )
 
+        for member in sorted(cluster.processes):
+            self._wait(f"{member} took no snapshot", partial(_has_recent_snapshot, cluster, member))
         self._wait("members did not apply everything", have_applied)
         processes = cluster.processes.values()  # also those that wait for their disks at this moment
         self._wait("leases did not end", lambda: not any(list_leases(process) for process in processes))
@@ -367,6 +384,19 @@ class Run:
             "watchers were not told everything",
             lambda: have_applied() and all(watcher.knows(revision) for watcher in cluster.watchers),
         )
+
+
+def _check_own_logs(rng: random.Random) -> None:
+    for _ in range(OWN_LOGS):
+        check_log_history(rng)
+        check_last_write(rng)
+
+
+def _has_recent_snapshot(cluster: SimulatedCluster, member: int) -> bool:
+    if (process := cluster.find(member)) is None:
+        return True
+    server = process.server
+    return server.raft.applied_index - process.wal.durable.snapshot_index <= server.settings.entries_per_snapshot
 
 
 def _move_to_any_voter(cluster: SimulatedCluster, leader: SimulatedProcess) -> OperatorRequest | None:

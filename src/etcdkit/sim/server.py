@@ -28,6 +28,7 @@ from etcdkit.sim.cues import Rare
 from etcdkit.sim.disk import Disk
 from etcdkit.sim.rules.member import ObservedMember
 from etcdkit.sim.rules.observer import MemberObserver
+from etcdkit.sim.wal import DiskFailure
 from etcdkit.storage.backend.bucket_store import ServerBackend
 
 INVARIANT_TURNS: Final = 3
@@ -47,7 +48,7 @@ class SlowSlices:
 
 
 class FailedMember(Exception):
-    """A member stopped with an error. The simulated disk and network never cause one, so it is a bug."""
+    """A member stopped with an error that the nemesis has not caused, so it is a bug."""
 
 
 class ObservedServer(Server):
@@ -106,6 +107,7 @@ class ObservedServer(Server):
         self.observer.look()  # first: the end of the turn may cut entries from the log
         super().after_turn(applied_index)
         self.observer.on_turn_end()
+        self._context.history.access.look(self.member_id, self.auth, self.settings.behavior.name)
         # They read all progress and the log's tail. What breaks them stays broken for many turns.
         self._turns += 1
         if self._turns % INVARIANT_TURNS == 0:
@@ -164,4 +166,7 @@ class ObservedServer(Server):
 
     def on_failure(self, error: BaseException) -> None:
         super().on_failure(error)
+        if isinstance(error, DiskFailure):
+            self.observed.give(Rare.DISK_FAILURE)
+            return
         self._context.schedule.fail(FailedMember(f"member {self.member_id} failed: {type(error).__name__}: {error}"))

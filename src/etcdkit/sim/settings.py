@@ -22,6 +22,8 @@ AUTO_JOIN_EVERY: Final = 10
 VERSIONS_DIGIT: Final = 7
 # The seeds that end in this digit have corrupt stores.
 CORRUPTION_DIGIT: Final = 3
+# The seeds that end in this digit have failing disks.
+FAILING_DISKS_DIGIT: Final = 1
 
 FOUNDED_AGAIN: Final = "founded again"
 NEIGHBOUR: Final = "neighbour"
@@ -145,6 +147,7 @@ class Settings:
     slow_disk_handover_seconds: float = 0.0
     founding_versions: tuple[str, ...] = ()  # --behave-as of each first member; with them, the versions change
     has_corrupt_stores: bool = False
+    has_failing_disks: bool = False  # a torn write returns an error, instead of killing the process
     auto_join: bool = False  # the following count only with it
     later_machines: int = 0  # beyond the listed `members`
     has_twin: bool = False
@@ -263,6 +266,19 @@ def with_corrupt_stores(settings: Settings) -> Settings:
         has_corrupt_stores=True,
         troubles=(*settings.troubles, CRASH, CRASH, PARTITION),
         replay_seconds=min(1.0, settings.replay_seconds),
+    )
+
+
+def has_failing_disks(seed: int) -> bool:
+    return seed % 10 == FAILING_DISKS_DIGIT
+
+
+def with_failing_disks(settings: Settings) -> Settings:
+    """Return the settings of a run with disk errors. Disks also hang, so that writes of several leaders queue up."""
+    return replace(
+        settings,
+        has_failing_disks=True,
+        troubles=(*settings.troubles, *(TORN_WRITE, HANGING_DISK) * 2, CAMPAIGN, PARTITION),
     )
 
 

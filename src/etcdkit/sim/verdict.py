@@ -34,6 +34,7 @@ def judge(cluster: SimulatedCluster) -> list[str]:
         election_seconds=settings.election_seconds,
     )
     faults += cluster.history.states.check_keys(history.model)
+    faults += cluster.history.access.check(history.model.auth)
     for watcher in cluster.watchers:
         faults += watcher.check(history.model)
     processes = list(cluster.running())

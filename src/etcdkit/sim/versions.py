@@ -4,6 +4,7 @@
     downgrade    enable it, wait until all members have the lower storage version, then restart them in the same way
 
 Between two steps, members may go back to `auto`. After the faults have ended, the step that has begun must end.
+Then no member may keep an entry that sets a higher version: upstream's etcd stops if it replays one, or is sent one.
 """
 
 from __future__ import annotations
@@ -12,8 +13,10 @@ import random
 from typing import Final
 
 from etcdkit.base.behavior import AUTO, BEHAVIORS, Behavior
+from etcdkit.server.datadir.logged_versions import find_versions
 from etcdkit.sim.cluster import SimulatedCluster
 from etcdkit.sim.process import SimulatedProcess
+from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
 
 POLL_SECONDS: Final = 0.4
 _ROWS: Final = tuple(BEHAVIORS.values())
@@ -44,7 +47,15 @@ class VersionOperator:
     def is_done(self) -> bool:
         """Return whether the step has ended, or waits as it must for a member that never started."""
         leader = self._cluster.leader()
-        return leader is not None and (self._has_absent_member(leader) or self._has_arrived(leader))
+        if leader is None or self._has_absent_member(leader):
+            return leader is not None
+        return self._has_arrived(leader) and not any(map(self._keeps_higher_version, self._find_members(leader)))
+
+    def _keeps_higher_version(self, process: SimulatedProcess) -> bool:
+        """Return whether such an entry is in the log in memory, or after the snapshot from which it would restart."""
+        kept_after = min(process.server.raft_core.log.first_index() - 1, process.wal.durable.snapshot_index)
+        versions = find_versions(self._cluster.history.list_applied(kept_after))
+        return any(kind == CLUSTER_VERSION_SET and value > self._target.cluster_version for kind, value in versions)
 
     def _poll(self) -> None:
         if self._has_ended:

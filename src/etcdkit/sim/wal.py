@@ -1,13 +1,14 @@
 """The WAL of a running simulated member: storage.wal.Wal's interface on a virtual disk, with the real encoder.
 
 The process can be killed between any two steps of a job. A step is a write, a sync, or a new file: see `tear`.
+Or the step fails. After a failed write or sync, all later ones fail, too.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdkit.base.invariant import InvariantError
+from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.sim.clock import ProcessKilled
 from etcdkit.sim.disk import SEGMENT_BYTES, Disk
@@ -17,6 +18,10 @@ from etcdkit.sim.segment_file import SegmentFile
 from etcdkit.storage.wal import WalBatch, WalSnapshot
 from etcdkit.storage.wal.reader import Log
 from etcdkit.storage.wal.wal import continue_log
+
+
+class DiskFailure(StorageError):
+    """An error that the nemesis has caused."""
 
 
 class VirtualWal:
@@ -46,6 +51,8 @@ class VirtualWal:
         self.durable = DurableLog(start.index, self._terms, log.contents.hard_state)
         self._written_number = self._encoder.number
         self.tear: int | None = None  # steps until the process is killed; None: it is not
+        self.fails_instead = False  # the step that `tear` names raises DiskFailure, and the process lives
+        self._has_failed = False
         self.spent_seconds = 0.0  # total time of syncs, for the raft loop's stopwatch
 
     # -- encoding
@@ -119,6 +126,8 @@ class VirtualWal:
 
     def close(self) -> None:
         """Sync what is written, as storage.wal.Wal.close does."""
+        if self._has_failed:
+            return
         self._survive()
         self._disk.sync()
         self.durable.note_synced(self._written_number)
@@ -128,7 +137,7 @@ class VirtualWal:
 
     def save_snapshot(self, snapshot: Snapshot) -> None:
         """Write a `.snap` file, durably."""
-        self._survive()
+        self._count_step()
         self._disk.snapshots[snapshot.index] = snapshot
         self.on_snapshot_saved(snapshot)
 
@@ -139,10 +148,25 @@ class VirtualWal:
             del segments[0]
 
     def _survive(self) -> None:
-        if self.tear is not None:
-            if self.tear <= 0:
-                raise ProcessKilled
+        """Take a step of the log."""
+        if self._has_failed:
+            raise DiskFailure("wal: an earlier write has failed")
+        try:
+            self._count_step()
+        except DiskFailure:
+            self._has_failed = True
+            raise
+
+    def _count_step(self) -> None:
+        if self.tear is None:
+            return
+        if self.tear > 0:
             self.tear -= 1
+        elif self.fails_instead:
+            self.tear = None
+            raise DiskFailure("input/output error")
+        else:
+            raise ProcessKilled
 
 
 class VirtualSnapshotter:

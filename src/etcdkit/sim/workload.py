@@ -34,12 +34,21 @@ from etcdkit.state.request import proposal as kinds
 
 # Longest TTL of v2 keys; the leader removes expired ones every half second.
 V2_TTL_SECONDS_MAX: Final = 2.0
+# With a few of them, the v2 store of a snapshot is encoded in several turns.
+LARGE_V2_VALUE_BYTES: Final = 4000
 # They overlap, touch and leave gaps. No two have the same start: etcd may then keep both versions of a permission.
 PERMITTED_RANGES: Final = (
     *((b"k0", b""), (b"k1", b"k3"), (b"k2", b"k4"), (b"k3", b""), (b"k4", b"k5"), (b"k5", ALL_KEYS)),
     *((b"k", b"k2"), (b"other", b"p"), (b"other0", b""), (ALL_KEYS, ALL_KEYS)),
 )
 OTHER_ROLE: Final = b"s"
+INVALID_CHANGES: Final = (
+    *(AuthChange(kinds.AUTH_USER_ADD), AuthChange(kinds.AUTH_ROLE_ADD)),
+    *[
+        AuthChange(kinds.AUTH_ROLE_GRANT_PERMISSION, role=ROLE, key=key, end=end)
+        for key, end in ((b"", b""), (b"", b"k"), (b"k3", b"k3"), (b"k4", b"k1"))
+    ],
+)
 # After these steps, the user may do something, but not everything.
 FIRST_STEPS: Final = (
     *SETUP,
@@ -85,7 +94,7 @@ class Workload:
         if self.is_keeper:
             return self._keep_alive()
         if settings.auth_share and rng.random() < settings.auth_share:
-            return self._auth_change()
+            return rng.choices((self._auth_change, self._password_request, self._invalid_change), (7, 2, 1))[0]()
         if settings.lease_share and rng.random() < settings.lease_share:
             return self._lease_request()
         if settings.alarm_share and rng.random() < settings.alarm_share:
@@ -108,12 +117,23 @@ class Workload:
                 return replace(grant, access=rng.choice((READ, WRITE, READ_WRITE)))
             return replace(grant, kind=kinds.AUTH_ROLE_REVOKE_PERMISSION)
         # Root's own user and role can be taken away only while authentication is off.
-        user, role = rng.choice((*[(USER, role)] * 4, (USER, ROOT), (ROOT, ROOT)))
-        if dice < 0.9:
-            additions = (AuthChange(kinds.AUTH_USER_ADD, user), AuthChange(kinds.AUTH_ROLE_ADD, role))
-            return rng.choice((*additions, *[AuthChange(kinds.AUTH_USER_GRANT_ROLE, user, role)] * 2))
+        user, role = rng.choice((*[(USER, role)] * 4, (USER, ROOT), (ROOT, ROOT), (ROOT, role)))
+        if dice < 0.88:
+            add_user = AuthChange(kinds.AUTH_USER_ADD, user, password=rng.choice((b"", self._make_password())))
+            grant = AuthChange(kinds.AUTH_USER_GRANT_ROLE, user, role)
+            return rng.choice((add_user, AuthChange(kinds.AUTH_ROLE_ADD, role), grant, grant))
         removals = (AuthChange(kinds.AUTH_USER_DELETE, user), AuthChange(kinds.AUTH_ROLE_DELETE, role))
         return rng.choice((*removals, AuthChange(kinds.AUTH_USER_REVOKE_ROLE, user, role)))
+
+    def _password_request(self) -> AuthChange:
+        kind = self._rng.choice((kinds.AUTHENTICATE, kinds.AUTHENTICATE, kinds.AUTH_USER_CHANGE_PASSWORD))
+        return AuthChange(kind, self._rng.choice((USER, USER, USER, ROOT)), password=self._make_password())
+
+    def _make_password(self) -> bytes:
+        return b"p%d" % len(self._operations)
+
+    def _invalid_change(self) -> AuthChange:
+        return self._rng.choice(INVALID_CHANGES)
 
     def _keep_alive(self) -> LeaseGrant | Renew:
         """Renew a lease, nearly always. Such a client also stays with a leader that was cut off."""
@@ -147,4 +167,5 @@ class Workload:
         expires_ns = 0
         if self._rng.random() < 0.4:
             expires_ns = self._schedule.wall_ns() + int(self._rng.random() * V2_TTL_SECONDS_MAX * 10**9)
-        return V2Call("PUT", key, f"v{len(self._operations)}", previous, expires_ns)
+        value = f"v{len(self._operations)}".ljust(LARGE_V2_VALUE_BYTES if self._settings.large_value_share else 0, ".")
+        return V2Call("PUT", key, value, previous, expires_ns)
