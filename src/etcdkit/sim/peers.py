@@ -51,18 +51,22 @@ class VirtualPeers:
         self._disk = disk
         self._on_send = on_send
         self._known: set[int] = set()
+        self.urls: dict[int, tuple[str, ...]] = {}  # only for the rules: members are found by their ids
         self._active_since: dict[int, float] = {}
 
     # -- called by the server
 
     def add_peer(self, member_id: int, urls: Sequence[str]) -> None:
         self._known.add(member_id)
+        self.urls.setdefault(member_id, tuple(urls))
 
     def update_peer(self, member_id: int, urls: Sequence[str]) -> None:
-        """All members are found by their ids."""
+        if member_id in self.urls:
+            self.urls[member_id] = tuple(urls)
 
     def remove_peer(self, member_id: int) -> None:
         self._known.discard(member_id)
+        self.urls.pop(member_id, None)
         self._active_since.pop(member_id, None)
 
     def send(self, messages: Sequence[Message]) -> None:

@@ -117,8 +117,9 @@ class ObservedServer(Server):
             self.store._keyspace.index.check_invariants()
 
     def _tick(self) -> None:
-        super()._tick()
-        self.observer.leading.on_tick()
+        with self.observer.timers.ticking():
+            super()._tick()
+        self.observer.on_tick()
 
     def _run_slow_tasks(self) -> None:
         super()._run_slow_tasks()

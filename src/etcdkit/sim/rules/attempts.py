@@ -28,13 +28,17 @@ class Attempts:
         """A member proposes a request of its own, bound to `term`. Return whether that is a retry."""
         is_retry = entry.data in self._terms
         earlier = self._terms.setdefault(entry.data, set())
-        if entry.data in self._applied or any(not ANY_TERM < each < committed_term for each in earlier):
+        if not self.are_lost(entry.data, committed_term):
             raise InvariantError(
                 f"{member} retries a request of terms {sorted(earlier)} that is not lost for certain: "
                 f"the log is committed up to term {committed_term}"
             )
         earlier.add(term)
         return is_retry
+
+    def are_lost(self, data: bytes, committed_term: int) -> bool:
+        """Return whether each attempt is lost for certain."""
+        return data not in self._applied and all(ANY_TERM < term < committed_term for term in self._terms[data])
 
     def note_unsent(self, entries: Iterable[Entry], term: int) -> None:
         for entry in entries:

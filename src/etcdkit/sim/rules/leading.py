@@ -60,7 +60,7 @@ class LeaderRules:
         self._votes: set[tuple[int, int]] = set()  # term and voter
         self._pre_votes: set[tuple[int, int]] = set()
         self._told_to_campaign = 0  # in this term
-        self._silent_ticks = 0  # since a leader's last message
+        self.silent_ticks = 0  # since a leader's last message
         self._campaign = (0, FOLLOWER)  # the last term and role that were checked
         self.led = LedTerm()
 
@@ -70,7 +70,7 @@ class LeaderRules:
         if message.type in (MSG_APP_RESP, MSG_HEARTBEAT_RESP) and message.term == led.term:
             led.heard_at[message.from_] = led.ticks
         elif message.type in (MSG_APP, MSG_HEARTBEAT) and message.term >= self._raft.term:
-            self._silent_ticks = 0
+            self.silent_ticks = 0
         if message.reject:
             return
         if message.type == MSG_VOTE_RESP:
@@ -103,13 +103,13 @@ class LeaderRules:
 
     def note_clock_jump(self) -> None:
         """The simulator lets the member campaign now."""
-        self._silent_ticks = self._raft.config.election_tick
+        self.silent_ticks = self._raft.config.election_tick
 
     def _check_new_term(self) -> None:
         raft = self._raft
         if not raft.config.pre_vote:
-            if self._silent_ticks < raft.config.election_tick and not self._member.server._is_only_voter:
-                self._member.fail(f"has raised its term {self._silent_ticks} ticks after a message of its leader")
+            if self.silent_ticks < raft.config.election_tick and not self._member.server._is_only_voter:
+                self._member.fail(f"has raised its term {self.silent_ticks} ticks after a message of its leader")
             return
         # As upstream, a late pre-vote for the term before counts, too.
         voters = {voter for term, voter in self._pre_votes if term >= raft.term - 1}
@@ -172,7 +172,7 @@ class LeaderRules:
 
     def on_tick(self) -> None:
         member, raft, led = self._member, self._raft, self.led
-        self._silent_ticks += 1
+        self.silent_ticks += 1
         if raft.role != LEADER or raft.term != led.term or not raft.config.check_quorum or raft.id not in member.voters:
             return
         led.ticks += 1

@@ -14,7 +14,6 @@ Rules
 from __future__ import annotations
 
 import math
-from typing import Final
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.pb.raft_values import Entry
@@ -22,15 +21,13 @@ from etcdkit.raft.constants import LEADER
 from etcdkit.sim.cues import MemberAction, Rare
 from etcdkit.sim.lease_check import find_shortest_life
 from etcdkit.sim.requests import ClientOperation, LeaseCall, Renew
+from etcdkit.sim.rules.expiry import TOLERANCE_SECONDS, ExpiryRules, LeaseClockRules
 from etcdkit.sim.rules.member import ObservedMember
 from etcdkit.sim.rules.promises import BackedRenewal
 from etcdkit.sim.rules.reads import ReadRules
 from etcdkit.state.lease.lessor import NotPrimary
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
-
-# For rounding errors.
-TOLERANCE_SECONDS: Final = 1e-6
 
 
 class LeaseRules:
@@ -39,6 +36,7 @@ class LeaseRules:
     def __init__(self, member: ObservedMember, reads: ReadRules) -> None:
         self._member = member
         self._reads = reads
+        self._expiry, self._clock_rules = ExpiryRules(member), LeaseClockRules(member)
         self._schedule = member.context.schedule
         self._promises = member.context.history.promises
         self._timeout_seconds = member.server.settings.election_timeout_seconds
@@ -55,6 +53,7 @@ class LeaseRules:
     def _on_promote(self, now: float, extend_seconds: float) -> None:
         member, raft = self._member, self._member.raft
         self._promote(now, extend_seconds)
+        self._expiry.check_promoted(now)
         if raft.role != LEADER or raft.log.term_or_zero(member.server.raft.applied_index) != raft.term:
             member.fail("counts the time of leases before it has applied an entry of its term")
         for lease in self._lessor:
@@ -97,6 +96,7 @@ class LeaseRules:
 
     def _on_expired(self, now: float, limit: int) -> list[int]:
         expired = self._take_expired(now, limit)
+        self._expiry.check_expired(expired, now, limit)
         for lease_id in expired:
             self._expired.add((self._member.raft.term, lease_id))
             lease = self._lessor.find(lease_id)
@@ -156,6 +156,9 @@ class LeaseRules:
             self._member.fail("does not lead, and still counts the time of leases")
 
     def check_deadlines(self) -> None:
+        if self._lessor.is_primary and self._member.raft.role != LEADER:
+            return  # it was deposed just now, and its next turn drops the deadlines
+        self._expiry.check_deadlines()
         member, history, now = self._member, self._member.context.history, self._schedule.now + TOLERANCE_SECONDS
         slowest_rate = 1 - member.context.settings.clock_skew
         # Such a follower may be the next leader, with the checkpoints that it has now.

@@ -35,6 +35,17 @@ class ObservedMember:
         return frozenset(self.raft.tracker.membership.incoming)
 
     @property
+    def is_running(self) -> bool:
+        """Whether its raft loop still handles messages."""
+        return not (self.server.raft_loop.has_failed or self.server.raft_loop._is_stopped)
+
+    @property
+    def is_writing(self) -> bool:
+        """Whether a write of raft waits for the disk."""
+        writes = self.server.raft_loop.writes
+        return writes.is_writing or not writes.is_empty
+
+    @property
     def is_replaced(self) -> bool:
         """Whether a later term than its own has had a leader."""
         return self.context.history.newest_leader_term > self.raft.term

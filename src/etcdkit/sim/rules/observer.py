@@ -15,12 +15,16 @@ from etcdkit.sim.cues import MemberAction, Rare
 from etcdkit.sim.requests import ClientOperation, LeaseGrant, Range, read_answer
 from etcdkit.sim.rules.arrivals import find_rare_states
 from etcdkit.sim.rules.durability import DurabilityRules
+from etcdkit.sim.rules.forwarding import ForwardingRules
 from etcdkit.sim.rules.leading import LeaderRules
 from etcdkit.sim.rules.leases import LeaseRules
 from etcdkit.sim.rules.member import ObservedMember
 from etcdkit.sim.rules.reads import ReadRules
+from etcdkit.sim.rules.replies import ReplyRules
 from etcdkit.sim.rules.states import summarize
 from etcdkit.sim.rules.steps import check_step, read_fields
+from etcdkit.sim.rules.timers import TimerRules
+from etcdkit.sim.rules.transport import check_telling, check_urls
 from etcdkit.sim.rules.waits import WaitRules
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
@@ -48,12 +52,20 @@ class MemberObserver:
         self.reads = ReadRules(member, self.leading)
         self.leases = LeaseRules(member, self.reads)
         self.waits = WaitRules(member)
+        self.timers = TimerRules(member, self.leading)
+        self._replies = ReplyRules(member)
+        self._forwarding = ForwardingRules(member)
         self._requests: dict[int, Arrival] = {}  # by number
         self._compact_revision = member.server.store.compact_revision
 
     def look(self) -> None:
         self.leading.look()
         self._history.note_commits(self._raft)
+
+    def on_tick(self) -> None:
+        self.leading.on_tick()
+        self._forwarding.on_tick()
+        check_telling(self._member)
 
     # -- start
 
@@ -86,15 +98,17 @@ class MemberObserver:
     def stepping(self, message: Message) -> Iterator[None]:
         """Surrounds the handling of a message."""
         member, raft = self._member, self._raft
-        before, waiting = read_fields(raft), len(raft.messages_after_append)
+        before, waiting, leaving = read_fields(raft), len(raft.messages_after_append), len(raft.messages)
         for state in find_rare_states(member, message, before):
             member.give(state)
-        self.leading.note_received(message)
-        self.reads.note_received(message)
+        for rules in (self.leading, self.reads, self.timers, self._replies, self._forwarding):
+            rules.note_received(message)
         yield
         self.look()
         if message.type != MSG_PROP:  # it may be held, with its term
-            check_step(member, message, before, raft.messages_after_append[waiting:])
+            responses = raft.messages_after_append[waiting:]
+            check_step(member, message, before, responses)
+            self._replies.check_step(message, before, responses + raft.messages[leaving:])
         if message.type == MSG_READ_INDEX_RESP and len(raft.read_states) > before.confirmed_reads:
             self.reads.note_accepted(message)
         if message.snapshot is not None:
@@ -126,6 +140,7 @@ class MemberObserver:
 
     def _on_proposed(self, entry: Entry, term: int, *, is_forwarded: bool) -> None:
         proposal, history = entry.request, self._history
+        self._forwarding.note_proposed(entry)
         if entry.type != ENTRY_NORMAL:
             self.waits.note_change(entry)
         if not isinstance(proposal, Proposal):  # only the entries of this member have it
@@ -161,6 +176,7 @@ class MemberObserver:
         self._history.note_applied(self._raft.id, entry, 0, None)
         self._history.configurations.note_change(self._raft.id, entry, server.raft.conf_state)
         self.look()
+        check_urls(member)
         self.leading.led.period_began = self.leading.led.ticks
         subject = raft_pb2.ConfChange.FromString(entry.data).node_id
         if subject in self.reads.former_voters - member.voters:
@@ -176,6 +192,8 @@ class MemberObserver:
         self._durability.check_turn()
         self.leases.check_turn()
         self.waits.check_turn()
+        self._replies.check_turn()
+        self._forwarding.check_turn()
         if member.server.store.is_compacting:
             self._note_compaction()
         if member.server.state.applier.unfinished_index and member.server.store.is_writing:
@@ -214,6 +232,8 @@ class MemberObserver:
         applier = self._member.server.state.applier
         self._check_restored(applier.consistent_index, applier.term)
         self._durability.check_files()
+        self._forwarding.on_installed()
+        check_urls(self._member)
         if self._member.server.watches.watcher_count:
             self._member.give(Rare.SNAPSHOT_UNDER_WATCH)
 
