@@ -17,6 +17,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import HardState
 from etcdkit.raft.constants import LEADER
 from etcdkit.server.bootstrap.new_cluster import NewCluster
+from etcdkit.server.leases.batch_format import LEASES_BATCH_PATH
 from etcdkit.sim.agreement import SharedHistory
 from etcdkit.sim.client import SimulatedClient
 from etcdkit.sim.clock import ProcessLoop, Schedule
@@ -92,6 +93,7 @@ class SimulatedCluster:
                 delay_seconds=settings.delay_seconds,
                 is_cut=self.network.is_cut,
                 find=self._find_application,
+                missing_paths=(LEASES_BATCH_PATH,) if settings.poses_as_upstream else (),
             ),
             history=self.history,
             trace=trace,

@@ -29,7 +29,9 @@ class HttpNetwork:
         delay_seconds: float,
         is_cut: Callable[[int, int], bool],
         find: Callable[[str], tuple[int, tuple[ProcessLoop, Application] | None]],
+        missing_paths: tuple[str, ...] = (),
     ) -> None:
+        self._missing_paths = missing_paths
         self._schedule = schedule
         self._rng = rng
         self._delay_seconds = delay_seconds
@@ -60,6 +62,9 @@ class HttpNetwork:
                 return
             if found is None:
                 loop.enter(fail)
+                return
+            if parts.path in self._missing_paths:
+                respond(HttpAnswer(404, {}, b"404 page not found\n"))
                 return
             there, application = found
             there.enter(lambda: there.create_task(self._serve(application, parts.path, method, body, fields, respond)))

@@ -9,6 +9,7 @@ from etcdkit.sim.cluster import SimulatedCluster
 from etcdkit.sim.process import SimulatedProcess
 
 MEMBERS_MAX: Final = 6
+UNKNOWN_ID: Final = 999
 
 
 def change_members(cluster: SimulatedCluster, rng: random.Random) -> None:
@@ -23,7 +24,9 @@ def _request_change(
 ) -> None:
     conf_state, settings = leader.server.raft.conf_state, cluster.settings
     voters, learners = sorted(conf_state.voters), sorted(conf_state.learners)
-    if rng.random() < 0.12:
+    if rng.random() < 0.06:
+        _request_nonsense(cluster, rng, through, rng.choice(voters))
+    elif rng.random() < 0.12:
         cluster.move_member(through, rng.choice(cluster.addresses()))
     elif learners and rng.random() < 0.6:
         if rng.random() < 0.8:
@@ -39,3 +42,16 @@ def _request_change(
             cluster.add_member(through, is_learner=rng.random() < 0.6)
     elif len(voters) > settings.voters_min:
         cluster.remove_member(through, rng.choice((leader.member_id, through.member_id, rng.choice(voters))))
+
+
+def _request_nonsense(cluster: SimulatedCluster, rng: random.Random, through: SimulatedProcess, voter: int) -> None:
+    """Request a change that must be refused, whatever happens meanwhile."""
+    changes = through.server.cluster.reconfiguration
+    requests = {
+        "remove nobody": lambda: changes.remove_member(UNKNOWN_ID),
+        "move nobody": lambda: changes.update_member(UNKNOWN_ID, ("http://nobody:2380",)),
+        "promote nobody": lambda: changes.promote_member(UNKNOWN_ID),
+        "promote a voter": lambda: changes.promote_member(voter),
+    }
+    what = rng.choice(list(requests))
+    cluster.ask_member(through, what, requests[what], lambda members: False)

@@ -34,12 +34,15 @@ from etcdkit.sim.settings import (
     STOP,
     STORM,
     STRAY_SNAPSHOT,
+    STUTTER,
     TORN_WRITE,
     TRANSFER,
     VISITORS,
 )
 
 STORM_LOSS: Final = 0.4
+STUTTER_STALLS: Final = 10
+BURST_SECONDS: Final = 0.0001
 
 
 class Nemesis:
@@ -60,6 +63,7 @@ class Nemesis:
             STRAY_SNAPSHOT: self._links.overtake_by_snapshot,
             LULL: lambda victim: self._lull(),
             PAUSE: self._pause,
+            STUTTER: self._stutter,
             SLOW_DISK: self._slow_down,
             HANGING_DISK: self._hang,
             FULL_DISK: self._fill_disk,
@@ -187,6 +191,20 @@ class Nemesis:
     def _resume(self, victim: SimulatedProcess) -> None:
         self._cluster.trace.add(victim.member_id, "resume")
         victim.loop.resume()
+
+    def _stutter(self, victim: SimulatedProcess) -> None:
+        """Let a member run only in bursts, as under load. Then messages, timers and finished writes share a turn."""
+        cluster, settings = self._cluster, self._cluster.settings
+        cluster.trace.add(victim.member_id, "stutter")
+        begins = 0.0
+        for _ in range(STUTTER_STALLS):
+            seconds = self._rng.random() * 2 * (2 * settings.delay_seconds + settings.sync_seconds)
+            cluster.schedule.call_later(begins, self._stall, victim, seconds)
+            begins += seconds + BURST_SECONDS
+
+    def _stall(self, victim: SimulatedProcess, seconds: float) -> None:
+        if victim.loop.is_alive and not self._is_stopped:
+            victim.loop.stand_still(seconds)
 
     def _slow_down(self, victim: SimulatedProcess) -> None:
         victim.sync_factor = self._rng.choice((10.0, 50.0))

@@ -36,6 +36,7 @@ class VirtualPeers:
         *,
         on_send: Callable[[Sequence[Message]], None],
         versions: Mapping[int, str],
+        are_upstream: bool = False,
         stepping: Callable[[Message], AbstractContextManager[None]] = lambda message: nullcontext(),
     ) -> None:
         """`on_send` sees all messages before they leave, and `stepping` surrounds the handling of those that arrive.
@@ -44,6 +45,7 @@ class VirtualPeers:
         """
         self._stepping = stepping
         self._versions = versions
+        self._are_upstream = are_upstream
         self._member_id = member_id
         self.receiver = receiver
         self._network = network
@@ -103,7 +105,7 @@ class VirtualPeers:
         return self._versions.get(member_id)
 
     def runs_etcdkit(self, member_id: int) -> bool:
-        return True
+        return not self._are_upstream
 
     async def close(self) -> None:
         self._known.clear()

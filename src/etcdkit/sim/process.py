@@ -208,6 +208,7 @@ class SimulatedProcess:
             on_send=lambda messages: self.server.observer.on_send(messages),
             stepping=lambda message: self.server.observer.stepping(message),
             versions=self._context.announced,
+            are_upstream=self._context.settings.poses_as_upstream,
         )
         return self.peers
 
@@ -348,7 +349,11 @@ class SimulatedProcess:
         self.loop.enter(self.server.peers.report_unsent, proposal)
 
     def report_down(self, member_id: int) -> None:
-        self.loop.enter(self.server.peers.report_down, member_id)
+        self.loop.enter(self._report_down, member_id)
+
+    def _report_down(self, member_id: int) -> None:
+        with self.server.observer.timers.losing(member_id):
+            self.server.peers.report_down(member_id)
 
     def disconnected(self, member_id: int) -> None:
         assert self.peers is not None
@@ -390,9 +395,17 @@ class SimulatedProcess:
         return self.disk.lose_power(self._rng) if power else 0
 
 
+class ImpatientSettings(ServerSettings):
+    """No flag shortens the timeout of requests so much."""
+
+    @property
+    def request_timeout_seconds(self) -> float:
+        return 2.0
+
+
 def _server_settings(settings: Settings, number: int, behave_as: str) -> ServerSettings:
     """Return the shipped settings, with limits so low that a short run reaches them."""
-    common = ServerSettings(
+    common = (ImpatientSettings if settings.has_short_timeouts else ServerSettings)(
         name=f"m{number}",
         behave_as=behave_as,
         avoid_leadership=number in settings.avoiding_leadership,

@@ -299,6 +299,7 @@ class Run:
     def _probe_lease(self, cluster: SimulatedCluster) -> None:
         lease, members = len(cluster.operations) + 1, sorted(cluster.processes)
         self._ask(cluster, members[0], LeaseGrant(lease, 4))
+        self._ask(cluster, members[-1], LeaseGrant(lease, 3))  # it exists already
         for member in members:
             self._ask(cluster, member, Renew(lease))
             self._ask(cluster, member, LeaseQuery(lease))

@@ -125,6 +125,7 @@ class ObservedServer(Server):
         super()._run_slow_tasks()
         self.observer.leases.check_deadlines()
         self.observer.waits.on_slow_tasks()
+        self.observer.timeouts.check_waiting()
         if self._context.settings.spilled_after_entries:
             self._spill(self._context.settings.spilled_after_entries)
 

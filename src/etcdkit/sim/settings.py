@@ -45,6 +45,7 @@ SLOW_APPLY: Final = "slow apply"
 STRAY_SNAPSHOT: Final = "stray snapshot"
 FULL_DISK: Final = "full disk"
 LULL: Final = "lull"
+STUTTER: Final = "stutter"
 VISITORS: Final = "visitors"
 TROUBLES: Final = (
     CRASH,
@@ -133,6 +134,8 @@ class Settings:
     spilled_after_entries: int = 0  # so many applied entries stay in memory; 0: all
     damage_check_seconds: float = 0.0  # mean time between two of them (sim.rules.damage); 0: none
     has_quick_elections: bool = False  # if the leader is cut off, another member stands for election at once
+    has_short_timeouts: bool = False  # of requests; few faults last as long as the shipped ones
+    poses_as_upstream: bool = False  # to each other, the members look like Go's etcd: they take no batches of leases
     lease_checkpoints: bool = False
     checkpoint_seconds: float = 0.0  # 0: the shipped interval
     corruption_checks: bool = False
@@ -232,6 +235,7 @@ def with_auto_join(settings: Settings, rng: random.Random) -> Settings:
     settings = replace(
         settings,
         auto_join=True,
+        has_short_timeouts=False,
         members=members,
         troubles=tuple([trouble for trouble in settings.troubles if trouble != MEMBERS]),
         ambushes=tuple([each for each in settings.ambushes if MEMBERS not in each.troubles][:2]),

@@ -26,6 +26,7 @@ from etcdkit.sim.settings import (
     SNAPSHOT_COUNTS,
     STALLED_LINK,
     STRAY_SNAPSHOT,
+    STUTTER,
     TORN_WRITE,
     TRANSFER,
     VISITORS,
@@ -37,7 +38,7 @@ from etcdkit.sim.settings import (
 # Those that are named twice are twice as likely.
 AIMED_TROUBLES: Final = (
     *(CRASH, TORN_WRITE, PARTITION, STALLED_LINK) * 2,
-    *(PAUSE, HANGING_DISK, SLOW_APPLY, TRANSFER, CAMPAIGN, VISITORS, LULL, STRAY_SNAPSHOT),
+    *(PAUSE, HANGING_DISK, SLOW_APPLY, TRANSFER, CAMPAIGN, VISITORS, LULL, STRAY_SNAPSHOT, STUTTER),
 )
 # The cues that every run gives.
 COMMON_ACTIONS: Final = (
@@ -62,6 +63,8 @@ def vary(settings: Settings, rng: random.Random) -> Settings:
         slow_disk_handover_seconds=rng.choice((0.0, 0.0, 0.0, 0.02)),
         spilled_after_entries=rng.choice((0, 0, 2, 10)),
         damage_check_seconds=2.0,
+        has_short_timeouts=rng.random() < 0.2,
+        poses_as_upstream=rng.random() < 0.1,
         option_share=rng.choice((0.0, 0.4, 0.8)),
         large_value_share=0.4 if rng.random() < 0.05 else 0.0,
         has_tight_memory=rng.random() < 0.3,
@@ -93,6 +96,7 @@ def _focus_on_elections(settings: Settings, rng: random.Random) -> Settings:
     """Leaders come and go before much is replicated."""
     likely: dict[Cue, tuple[str, ...]] = {
         MemberAction.VOTE: (CRASH, CAMPAIGN),
+        MemberAction.CAMPAIGN: (STUTTER,),
         MemberAction.ELECTION: (PARTITION, STALLED_LINK, HANGING_DISK),
     }
     return replace(

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from etcdkit.base.errors import AuthOldRevision, Compacted, FutureRev
+from etcdkit.base.errors import AuthOldRevision, Compacted, FutureRev, Timeout
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
 from etcdkit.raft.constants import LEADER, MSG_PROP, MSG_READ_INDEX_RESP, MSG_SNAP, MSG_VOTE, MSG_VOTE_RESP
@@ -23,6 +23,7 @@ from etcdkit.sim.rules.reads import ReadRules
 from etcdkit.sim.rules.replies import ReplyRules
 from etcdkit.sim.rules.states import summarize
 from etcdkit.sim.rules.steps import check_step, read_fields
+from etcdkit.sim.rules.timeouts import TimeoutRules
 from etcdkit.sim.rules.timers import TimerRules
 from etcdkit.sim.rules.transport import check_telling, check_urls
 from etcdkit.sim.rules.waits import WaitRules
@@ -53,6 +54,7 @@ class MemberObserver:
         self.leases = LeaseRules(member, self.reads)
         self.waits = WaitRules(member)
         self.timers = TimerRules(member, self.leading)
+        self.timeouts = TimeoutRules(member)
         self._replies = ReplyRules(member)
         self._forwarding = ForwardingRules(member)
         self._requests: dict[int, Arrival] = {}  # by number
@@ -266,3 +268,5 @@ class MemberObserver:
             member.fail(f"takes a revision for compacted that is not: {operation}")
         elif isinstance(result, FutureRev) and request.revision <= arrival.revision:
             member.fail(f"takes a revision for future that it has: {operation}")
+        elif isinstance(result, Timeout):
+            self.timeouts.check_timed_out(operation)

@@ -6,6 +6,7 @@ Rules
   * A follower campaigns no earlier than an election timeout after the last message of its leader.
   * The election clock stops while the member's own vote is written. It is slow only after a vote has come in, and
     until there is a leader.
+  * With fast failover and pre-vote, a follower forgets an etcdkit leader that has exited. No other member does.
 """
 
 from __future__ import annotations
@@ -60,6 +61,16 @@ class TimerRules:
             self._check_leader(raft.messages[waiting:])
         elif role == FOLLOWER != raft.role and self._leading.silent_ticks + 1 < raft.config.election_tick:
             member.fail(f"campaigns {self._leading.silent_ticks + 1} ticks after a message of its leader")
+
+    @contextmanager
+    def losing(self, gone: int) -> Iterator[None]:
+        """Surrounds the report that a member has exited."""
+        member, raft, settings = self._member, self._raft, self._member.server.settings
+        has_failover = settings.fast_failover and settings.pre_vote and not member.context.settings.poses_as_upstream
+        expected = 0 if has_failover and raft.role == FOLLOWER and raft.leader_id == gone else raft.leader_id
+        yield
+        if raft.leader_id != expected:
+            member.fail(f"has leader {raft.leader_id} instead of {expected} after the exit of {gone}")
 
     def _is_writing_vote(self) -> bool:
         member, raft = self._member, self._raft
