@@ -11,7 +11,7 @@ from typing import Final
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.sim.clock import ProcessKilled, ProcessLoop
-from etcdkit.sim.wal import DiskFailure, VirtualWal
+from etcdkit.sim.wal import InjectedError, VirtualWal
 
 # The nemesis may end a hang early, so it is checked this often.
 LOOK_AGAIN_SECONDS: Final = 0.05
@@ -98,7 +98,7 @@ class DiskQueue:
     def close(self) -> None:
         """Finish the queued jobs, as the real thread does at a clean stop."""
         for job, _ in self._jobs:
-            with suppress(DiskFailure):
+            with suppress(InjectedError):
                 self._work(job)
         self._jobs.clear()
 
@@ -109,7 +109,7 @@ class DiskQueue:
         wal.tear = steps
         try:
             self._work(self._jobs[0][0])
-        except (ProcessKilled, DiskFailure):
+        except (ProcessKilled, InjectedError):
             return
         except Exception as error:
             raise InvariantError(f"a job of the disk failed: {error!r}") from error

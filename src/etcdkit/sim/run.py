@@ -39,6 +39,7 @@ from etcdkit.sim.requests import (
 )
 from etcdkit.sim.rules.alarms import check_alarms
 from etcdkit.sim.rules.damage import check_last_write
+from etcdkit.sim.rules.snapshots import has_recent_snapshot, has_short_log
 from etcdkit.sim.second_cluster import add_neighbour, found_again
 from etcdkit.sim.self_repair import RepairingCluster
 from etcdkit.sim.settings import (
@@ -375,7 +376,8 @@ class Run:
             )
 
         for member in sorted(cluster.processes):
-            self._wait(f"{member} took no snapshot", partial(_has_recent_snapshot, cluster, member))
+            self._wait(f"{member} took no snapshot", partial(has_recent_snapshot, cluster, member))
+            self._wait(f"{member} did not compact its log", partial(has_short_log, cluster, member))
         self._wait("members did not apply everything", have_applied)
         processes = cluster.processes.values()  # also those that wait for their disks at this moment
         self._wait("leases did not end", lambda: not any(list_leases(process) for process in processes))
@@ -391,13 +393,6 @@ def _check_own_logs(rng: random.Random) -> None:
     for _ in range(OWN_LOGS):
         check_log_history(rng)
         check_last_write(rng)
-
-
-def _has_recent_snapshot(cluster: SimulatedCluster, member: int) -> bool:
-    if (process := cluster.find(member)) is None:
-        return True
-    server = process.server
-    return server.raft.applied_index - process.wal.durable.snapshot_index <= server.settings.entries_per_snapshot
 
 
 def _move_to_any_voter(cluster: SimulatedCluster, leader: SimulatedProcess) -> OperatorRequest | None:

@@ -20,8 +20,12 @@ from etcdkit.storage.wal.reader import Log
 from etcdkit.storage.wal.wal import continue_log
 
 
-class DiskFailure(StorageError):
+class InjectedError(StorageError):
     """An error that the nemesis has caused."""
+
+
+class DiskFailure(InjectedError):
+    """One that must stop the member."""
 
 
 class VirtualWal:
@@ -188,4 +192,6 @@ class VirtualSnapshotter:
             del self._disk.received[known]
 
     def purge(self, count: int, *, recorded_index: int) -> None:
-        """Files that are not needed cost nothing here."""
+        """Files that are not needed cost nothing here. On a failing disk they stay, which must stop no member."""
+        if self._wal.fails_instead:
+            raise InjectedError("cannot list the files")
