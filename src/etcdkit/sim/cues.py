@@ -80,6 +80,7 @@ class Rare(StrEnum):
     READ_AT_OLD_LEADER = "a read reaches a replaced leader"
     READ_OF_LEARNER = "a learner asks for a read"
     LATE_CONFIRMATION = "a confirmation of a read arrives in a later term"
+    READ_WITHOUT_ROOM = "a read waits for memory"
     READ_BEFORE_APPLY = "a read is confirmed before its index is applied"
 
     RETRY = "a lost proposal is retried"
@@ -97,6 +98,7 @@ class Rare(StrEnum):
     WATCH_OF_COMPACTED = "a watch begins at a compacted revision"
     PROGRESS_WHILE_BEHIND = "a stream that is behind asks for progress"
     COMPACTION_BEFORE_WATCH = "a compaction passes a watch that is behind"
+    WATCH_LOSES_HISTORY = "a watch loses the history that it has held"
     SNAPSHOT_UNDER_WATCH = "a snapshot replaces a store that is watched"
 
 

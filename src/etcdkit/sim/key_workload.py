@@ -35,6 +35,8 @@ LARGE_BYTES_MAX: Final = 12_000_000
 # More than a lease or the index keeps in its form for few keys.
 BULK_KEYS: Final = 70
 NESTING_MAX: Final = 2
+# Field 100 of a newer schema: a number, bytes, four bytes, and a group with a field of a known number.
+UNKNOWN_FIELDS: Final = (b"\xa0\x06\x01", b"\xa2\x06\x01x", b"\xa5\x06abcd", b"\xa3\x06\x12\x01x\x08\x01\xa4\x06")
 
 
 class KeyWorkload:
@@ -82,7 +84,17 @@ class KeyWorkload:
 
     # -- reads
 
-    def choose_read(self) -> Range:
+    def choose_read(self) -> Range | Txn:
+        rng = self._rng
+        if rng.random() >= self._settings.option_share / 4:
+            return self.choose_range_read()
+        is_serializable = rng.random() < 0.2
+        reads = [self._make_nested_read(may_fail=True) for _ in range(rng.randrange(5))]
+        reads = [replace(read, is_serializable=is_serializable) for read in reads]
+        split = rng.randrange(len(reads) + 1)
+        return Txn(self._make_compares(), tuple(reads[:split]), tuple(reads[split:]))
+
+    def choose_range_read(self) -> Range:
         rng, dice = self._rng, self._rng.random()
         if rng.random() < self._settings.option_share / 2:
             key, end = rng.choice(((ALL_KEYS, ALL_KEYS), self._choose_range(), (self.choose_key(), b"")))
@@ -101,8 +113,9 @@ class KeyWorkload:
         rng = self._rng
         bounds = [self.choose_revision() if rng.random() < 0.12 else 0 for _ in range(4)]
         return RangeOptions(
-            limit=rng.choice((0, 1, 2, 3)),
+            limit=rng.choice((0, 1, 2, 3, 1, 2, -1, 0)),
             sort_target=rng.choice(("", rng.choice(list(SORT_TARGETS)))),
+            names_order=rng.random() < 0.7,
             is_descending=rng.random() < 0.4,
             keys_only=rng.random() < 0.3,
             count_only=rng.random() < 0.15,
@@ -174,16 +187,21 @@ class KeyWorkload:
 
     def _make_txn(self, unused: list[bytes], split: int, failing: type | None, depth: int) -> Txn:
         rng = self._rng
-        compares = [
-            replace(self._compare(key), result=rng.choice(list(COMPARE_RESULTS)), end=rng.choice((b"", b"", b"l")))
-            for key in [self.choose_key() for _ in range(rng.choice((0, 1, 1, 2)))]
-        ]
         branches = []
         for _ in range(2):
             keys = unused if depth else rng.sample(unused, len(unused))
             ops = [self._make_op(keys, split, failing, depth) for _ in range(rng.randrange(5))]
             branches.append((*ops, ops[0]) if ops and isinstance(ops[0], Range) else tuple(ops))
-        return Txn(tuple(compares), *branches)
+        unknown = rng.choice(UNKNOWN_FIELDS) if rng.random() < 0.2 else b""
+        return Txn(self._make_compares(), branches[0], branches[1], unknown)
+
+    def _make_compares(self) -> tuple[Compare, ...]:
+        rng = self._rng
+        compares = [
+            replace(self._compare(key), result=rng.choice(list(COMPARE_RESULTS)), end=rng.choice((b"", b"", b"l")))
+            for key in [self.choose_key() for _ in range(rng.choice((0, 1, 1, 2)))]
+        ]
+        return tuple(compares)
 
     def _make_op(self, unused: list[bytes], split: int, failing: type | None, depth: int) -> Op:
         rng, dice = self._rng, self._rng.random()
@@ -193,7 +211,10 @@ class KeyWorkload:
             return Delete(b"k%d" % (split + rng.randrange(2)), rng.choice((b"", b"l")), prev_kv=self._wants_option())
         if dice < 0.7 and depth < NESTING_MAX:
             return self._make_txn(unused, split, failing, depth + 1)
-        read = self.choose_read()
-        # They also differ in the leases of `keys_only`.
+        return self._make_nested_read(may_fail=failing is Range)
+
+    def _make_nested_read(self, *, may_fail: bool) -> Range:
+        read = self.choose_range_read()
+        # Versions of etcd differ in the leases of `keys_only`.
         options = read.options and replace(read.options, keys_only=False)
-        return replace(read, revision=read.revision if failing is Range else 0, options=options)
+        return replace(read, revision=read.revision if may_fail else 0, options=options)

@@ -23,7 +23,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from etcdkit.sim.auth_model import AUTH_ERRORS
-from etcdkit.sim.model import Model, answer_range, list_uses
+from etcdkit.sim.model import Model, list_uses
 from etcdkit.sim.requests import (
     OK,
     REFUSED,
@@ -34,6 +34,8 @@ from etcdkit.sim.requests import (
     OwnRequest,
     Range,
     Response,
+    Txn,
+    is_serializable,
 )
 
 
@@ -126,26 +128,29 @@ class HistoryCheck:
         request = operation.request
         if isinstance(request, LeaseCall):
             return  # see sim.lease_check
-        assert isinstance(request, Range)
-        at = request.revision or operation.revision
-        refusal = self.model.auth.check_past(operation.auth_revision, operation.login, list_uses(request))
-        if refusal and request.options is None:  # with options, it may take several turns
+        assert isinstance(request, Range | Txn)
+        reads = request.success + request.failure if isinstance(request, Txn) else ()
+        uses = [use for each in (request, *reads) for use in list_uses(each)]
+        refusal = self.model.auth.check_past(operation.auth_revision, operation.login, uses)
+        # A read of several keys may take several turns. If authentication is switched meanwhile, either may count.
+        is_switched = bool(operation.login[1]) != bool(operation.auth_revision)
+        is_open = is_switched and (isinstance(request, Txn) or bool(request.end))
+        if refusal and not is_open:
             self._compare(operation, 0, ("error", refusal))
         elif operation.response[0] == "error":
-            self._check_refused_read(operation, request)
-        elif not (0 < operation.revision <= self.model.revision and at <= operation.revision):
-            self.faults.append(f"revision {at} does not exist by the log: {operation}")
+            if not (is_open and operation.response[1] in AUTH_ERRORS):
+                self._check_refused_read(operation, [each for each in (request, *reads) if isinstance(each, Range)])
+        elif not 0 < operation.revision <= self.model.revision:
+            self.faults.append(f"revision {operation.revision} does not exist by the log: {operation}")
         else:
-            self._compare(operation, operation.revision, answer_range(self.model.history[at], request))
+            self._compare(operation, operation.revision, self.model.read_at(operation.revision, request))
 
-    def _check_refused_read(self, operation: ClientOperation, request: Range) -> None:
-        """Check that the read was refused for a reason: its revision is compacted, or does not exist yet."""
+    def _check_refused_read(self, operation: ClientOperation, reads: list[Range]) -> None:
+        """Check that the read was refused for a reason: a revision is compacted, or does not exist yet."""
         kind = operation.response[1]
-        if kind == "Compacted" and 0 < request.revision < self.model.compacted:
+        if kind == "Compacted" and any(0 < read.revision < self.model.compacted for read in reads):
             return
-        if kind == "FutureRev" and request.revision > 0:
-            return
-        if kind in AUTH_ERRORS and self.model.auth.was_enabled and request.options is not None:
+        if kind == "FutureRev" and any(read.revision > 0 for read in reads):
             return
         self.faults.append(f"refused without a reason: {operation}")
 
@@ -176,7 +181,7 @@ class HistoryCheck:
 
     def _check_not_older(self, operation: ClientOperation, floor: int) -> None:
         request = operation.request
-        if isinstance(request, LeaseCall) or (isinstance(request, Range) and request.is_serializable):
+        if isinstance(request, LeaseCall) or is_serializable(request):
             return
         if operation.revision < floor:
             self.faults.append(f"old: revision {floor} had been told before it was asked: {operation}")

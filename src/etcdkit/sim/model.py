@@ -63,6 +63,7 @@ class Model:
         self._v2_expires: dict[str, int] = {}  # key -> time at which it expires, in ns; 0: never
         self.history: list[dict[bytes, Item]] = [{}, {}]  # Invariant: history[r] is the state at revision r.
         self.changes: list[list[Change]] = [[], []]  # Invariant: changes[r] is what revision r changed, in order.
+        self._past_leases: list[dict[bytes, int]] = [{}, {}]  # `_lease_of` at each revision
         self._pending: list[Change] = []  # changes of the current request
 
     @property
@@ -98,9 +99,19 @@ class Model:
         if self._pending:
             self.revision += 1
             self.history.append(dict(self._keys))
+            self._past_leases.append(dict(self._lease_of))
             self.changes.append(self._pending)
             self._pending = []
         return response
+
+    def read_at(self, revision: int, request: Range | Txn) -> Response:
+        """Return the answer to a read at a member that had this revision, and had compacted nothing."""
+        past = Model()
+        past.revision, past.history = revision, self.history
+        past._keys, past._lease_of = self.history[revision], self._past_leases[revision]
+        chosen = past._choose(request)
+        error = past._find_error(chosen)
+        return ("error", error) if error else past._run(chosen)
 
     def items(self) -> tuple[Item, ...]:
         """Return everything as it is now."""
@@ -264,8 +275,11 @@ def answer_range(state: dict[bytes, Item], request: Range) -> Response:
         for item in items
         if _is_within(item[2], *options.create_revisions) and _is_within(item[3], *options.mod_revisions)
     ]
+    limit = max(options.limit, 0) or len(items)
+    if not (options.names_order or options.is_descending or any(options.create_revisions + options.mod_revisions)):
+        del kept[limit + 1 :]  # as etcd does, which then takes the range for sorted
     kept.sort(key=operator.itemgetter(_POSITIONS[options.sort_target]), reverse=options.is_descending)
-    shown = [(item[0], b"", *item[2:]) if options.keys_only else item for item in kept[: options.limit or None]]
+    shown = [(item[0], b"", *item[2:]) if options.keys_only else item for item in kept[:limit]]
     return describe_range(tuple(shown), len(items), has_more=len(shown) < len(kept))
 
 

@@ -39,13 +39,25 @@ from etcdkit.sim.disk import Disk
 from etcdkit.sim.disk_queue import DiskQueue
 from etcdkit.sim.http import Application
 from etcdkit.sim.peers import VirtualPeers
-from etcdkit.sim.requests import ClientOperation, LeaseQuery, Put, Range, Renew, V2Call, to_proposal, to_request_v2
+from etcdkit.sim.read_crowds import ReadCrowds
+from etcdkit.sim.requests import (
+    ClientOperation,
+    LeaseQuery,
+    Put,
+    Renew,
+    V2Call,
+    is_serializable,
+    reads_keys,
+    to_proposal,
+    to_request_v2,
+)
 from etcdkit.sim.server import ObservedServer
 from etcdkit.sim.settings import Settings
 from etcdkit.sim.wal import DiskFailure, VirtualSnapshotter, VirtualWal
-from etcdkit.sim.watches import WatchStreams
+from etcdkit.sim.watches import open_streams
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import SLICE_KVS, Answer
+from etcdkit.state.mvcc.txn import is_txn_serializable
 from etcdkit.state.mvcc.validate import check_txn_request
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.state.v2store import V2Store
@@ -89,7 +101,8 @@ class SimulatedProcess:
         # A `.snap` file takes two syncs: its own, and that of its folder.
         self.snapshot_queue = DiskQueue(self.loop, lambda: self._sync_seconds() + self._sync_seconds(), is_busy=False)
         self.loop.enter(self._open)
-        self.watches = WatchStreams(self.server, self.loop, random.Random(rng.random()), context.on_watch)
+        self.watches = open_streams(self.server, self.loop, random.Random(rng.random()))
+        self.crowds = ReadCrowds(self.server.observed, random.Random(rng.random()))
 
     @property
     def number(self) -> int:
@@ -217,7 +230,8 @@ class SimulatedProcess:
         listener = ApiListener(
             deliver=self._deliver,
             write_events=self.watches.write,
-            tick=lambda now: self.watches.write(),
+            tick=lambda now: self.watches.on_tick(now, self.server.quota.is_mostly_used()),
+            find_accounts=self.crowds.find_accounts,
             on_failure=lambda: None,
         )
         self.loop.enter(lambda: self.loop.create_task(self._run(listener)))
@@ -293,8 +307,11 @@ class SimulatedProcess:
             service.submit_v2(number, to_request_v2(operation.request))
         else:
             kind, message = to_proposal(operation.request)
-            if isinstance(operation.request, Range):
-                self.server.reads.submit_range(number, message, auth_info)
+            if reads_keys(operation.request):
+                submit = partial(self._submit_read, message, auth_info)
+                if not is_serializable(operation.request):
+                    self.crowds.maybe_gather(submit)
+                submit(number)
                 return
             body = message.SerializeToString()
             request: object = message
@@ -307,6 +324,14 @@ class SimulatedProcess:
             self._context.history.authors[request_id] = number
         if self._context.faults.acknowledges_early and isinstance(operation.request, Put):
             self._context.on_result(number, Answer(self.server.store.current_revision + 1, b""))
+
+    def _submit_read(self, message: Any, auth_info: AuthInfo | None, call_id: int) -> None:
+        reads = self.server.reads
+        if isinstance(message, rpc_pb2.RangeRequest):
+            reads.submit_range(call_id, message, auth_info)
+        else:
+            plan = check_txn_request(message, TXN_OPS_MAX)
+            reads.submit_readonly_txn(call_id, plan, serializable=is_txn_serializable(plan), auth_info=auth_info)
 
     def _submit_lease_call(self, operation: ClientOperation, request: Renew | LeaseQuery) -> None:
         server, renewer = self.server, self.server.leases.renewer

@@ -90,6 +90,7 @@ class Delete:
 class RangeOptions:
     limit: int = 0
     sort_target: str = ""  # the key
+    names_order: bool = True  # otherwise an ascending sort has the order NONE
     is_descending: bool = False
     keys_only: bool = False
     count_only: bool = False
@@ -124,6 +125,7 @@ class Txn:
     compares: tuple[Compare, ...]
     success: tuple[Op, ...]
     failure: tuple[Op, ...]
+    unknown: bytes = b""  # encoded fields, added to it and to each of its compares and operations
 
 
 Op = Put | Delete | Range | Txn
@@ -204,6 +206,19 @@ Response = tuple[Any, ...]  # see `read_answer`
 Item = tuple[bytes, bytes, int, int, int]  # key, value, create revision, mod revision, version
 
 
+def reads_keys(request: Request) -> bool:
+    """Return whether it takes the read path: a range, or a transaction of ranges."""
+    if isinstance(request, Txn):
+        return all(isinstance(op, Range) for op in request.success + request.failure)
+    return isinstance(request, Range)
+
+
+def is_serializable(request: Request) -> bool:
+    """As in etcd, a transaction without operations is."""
+    reads = request.success + request.failure if isinstance(request, Txn) else (request,)
+    return all(isinstance(read, Range) and read.is_serializable for read in reads)
+
+
 class ClientOperation:
     """One request of one client. Times are event numbers: they order everything that happens in a run."""
 
@@ -251,7 +266,7 @@ class ClientOperation:
     @property
     def is_read(self) -> bool:
         """Reads never enter the log."""
-        return isinstance(self.request, Range | LeaseCall)
+        return isinstance(self.request, LeaseCall) or reads_keys(self.request)
 
     def finish(self, now: int, outcome: str, revision: int = 0, response: Response = ()) -> ClientOperation:
         self.returned = now
@@ -297,9 +312,12 @@ def to_proposal(request: Request) -> tuple[int, Any]:
     for compare in request.compares:
         _add_compare(message, compare)
     for op in request.success:
-        _fill_op(message.success.add(), op)
+        _fill_op(message.success.add(), op, request.unknown)
     for op in request.failure:
-        _fill_op(message.failure.add(), op)
+        _fill_op(message.failure.add(), op, request.unknown)
+    if request.unknown:
+        for part in (message, *message.compare, *message.success, *message.failure):
+            part.MergeFromString(request.unknown)
     return kinds.TXN, message
 
 
@@ -351,7 +369,9 @@ def _range_message(request: Range) -> rpc_pb2.RangeRequest:
         message.min_mod_revision, message.max_mod_revision = options.mod_revisions
         message.min_create_revision, message.max_create_revision = options.create_revisions
         if options.sort_target:
-            message.sort_target, message.sort_order = SORT_TARGETS[options.sort_target], rpc_pb2.RangeRequest.ASCEND
+            message.sort_target = SORT_TARGETS[options.sort_target]
+        if options.names_order:
+            message.sort_order = rpc_pb2.RangeRequest.ASCEND
         if options.is_descending:
             message.sort_order = rpc_pb2.RangeRequest.DESCEND
     return message
@@ -363,8 +383,10 @@ def _add_compare(message: rpc_pb2.TxnRequest, compare: Compare) -> None:
     setattr(added, field, expand(compare.operand) if isinstance(compare.operand, bytes) else compare.operand)
 
 
-def _fill_op(message: rpc_pb2.RequestOp, op: Op) -> None:
+def _fill_op(message: rpc_pb2.RequestOp, op: Op, unknown: bytes) -> None:
     _, body = to_proposal(op)
+    if not isinstance(op, Txn):
+        body.MergeFromString(unknown)
     if isinstance(op, Put):
         message.request_put.CopyFrom(body)
     elif isinstance(op, Delete):

@@ -24,6 +24,7 @@ from etcdkit.sim.cues import Rare
 from etcdkit.sim.faults import NO_FAULTS, Faults
 from etcdkit.sim.initial_root import has_initial_root, run_initial_root
 from etcdkit.sim.log_histories import check_log_history
+from etcdkit.sim.lone_store import LoneStore, has_lone_store
 from etcdkit.sim.nemesis import Nemesis
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import (
@@ -140,6 +141,7 @@ class Run:
         self._faults = faults
         self._has_initial_root = settings is None and has_initial_root(seed)
         self._log_rng = random.Random(f"logs {seed}") if settings is None and seed % OWN_LOGS_EVERY == 0 else None
+        self._has_lone_store = settings is None and has_lone_store(seed)
         self.cluster: SimulatedCluster | None = None
 
     def find_fault(self) -> str:
@@ -150,6 +152,8 @@ class Run:
                 self._run_initial_root()
             if self._log_rng is not None:
                 _check_own_logs(self._log_rng)
+            if self._has_lone_store:
+                self._run_lone_store()
         except Fault as fault:
             return str(fault)
         except Exception as error:  # any error of a member or a check is a fault
@@ -200,6 +204,14 @@ class Run:
         self.trace = Trace(schedule)
         run_initial_root(self.settings, self._rng, schedule, self.trace)
         first.add(0, "new root", self.trace.digest())
+        self.trace = first
+
+    def _run_lone_store(self) -> None:
+        """As `_run_initial_root`."""
+        schedule, first = Schedule(), self.trace
+        self.trace = Trace(schedule)
+        LoneStore(self.settings, self._rng, schedule, self.trace).run()
+        first.add(0, "lone store", self.trace.digest())
         self.trace = first
 
     def _choose_cluster(self) -> type[SimulatedCluster]:
@@ -380,6 +392,10 @@ class Run:
             self._wait(f"{member} did not compact its log", partial(has_short_log, cluster, member))
         self._wait("members did not apply everything", have_applied)
         processes = cluster.processes.values()  # also those that wait for their disks at this moment
+        self._wait(
+            "reads were not answered, or kept their memory",
+            lambda: all(each.crowds.is_over and not each.server.observer.has_reads for each in processes),
+        )
         self._wait("leases did not end", lambda: not any(list_leases(process) for process in processes))
         revision = max(process.server.store.current_revision for process in processes)
         # The leader still proposes to remove expired v2 keys, so both must be true at the same time.

@@ -16,6 +16,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.sim.clock import Schedule
 from etcdkit.sim.model import Model
 from etcdkit.sim.requests import ALL_KEYS
+from etcdkit.sim.rules.watches import WHOLE_STREAM
 from etcdkit.sim.settings import Settings
 from etcdkit.sim.trace import Trace
 from etcdkit.sim.watch_record import Event, Told, WatchRecord, read_event
@@ -25,8 +26,6 @@ ACTION_SECONDS: Final = 1.0
 RECONNECT_SECONDS: Final = 0.3
 # Longest times for which a client reads nothing. A compaction waits for it only during the shorter one.
 HOLD_SECONDS_MAX: Final = (1.0, 1.0, 4.0)
-# The watch id of a response to a progress request.
-WHOLE_STREAM: Final = -1
 
 
 class Streams(Protocol):
@@ -65,7 +64,11 @@ class WatchClient:
         settings: Settings,
         *,
         connect: Callable[[WatchClient, random.Random], WatchHost | None],
+        slowness: float = 1.0,
+        more_watches: int = 0,
     ) -> None:
+        """`slowness` stretches the times between its actions, and those in which it reads nothing."""
+        self._slowness = slowness
         self.number = number
         self._schedule = schedule
         self._trace = trace
@@ -73,9 +76,11 @@ class WatchClient:
         self._connect = connect
         self._host: WatchHost | None = None
         self.stream = -1  # the current one; responses of older ones are ignored
-        self.records = [_choose_watch(rng, settings) for _ in range(rng.choice((1, 1, 2, 4)))]
+        self.records = [_choose_watch(rng, settings) for _ in range(rng.choice((1, 1, 2, 4)) + more_watches)]
         if rng.random() < 0.3:  # equal watches share their responses
-            self.records.append(replace(self.records[0], told=[]))
+            self.records += [replace(self.records[0], told=[]) for _ in range(1 + more_watches // 2)]
+        if rng.random() < 0.3 and all(record.start <= 1 for record in self.records):
+            self.records[0].has_notifications = False  # it must ask, which a watch of the future would block
         self._id_step = rng.choice((0, 100))  # 0: the member chooses the ids
         self._last_id = 0
         self._asked: deque[WatchRecord] = deque()  # not created yet
@@ -102,15 +107,17 @@ class WatchClient:
         self._host.watches.create(self.stream, request)
 
     def _act_later(self) -> None:
-        self._schedule.call_later(self._rng.expovariate(1 / ACTION_SECONDS), self._act, self.stream)
+        self._schedule.call_later(self._rng.expovariate(1 / ACTION_SECONDS) * self._slowness, self._act, self.stream)
 
     def _act(self, stream: int) -> None:
-        if stream != self.stream or self.is_steady or self._host is None:
+        if stream != self.stream or self._host is None:
+            return
+        if self.is_steady and self.records[0].has_notifications:
             return
         self._act_later()
-        rng, dice, watches = self._rng, self._rng.random(), self._host.watches
+        rng, dice, watches = self._rng, 1.0 if self.is_steady else self._rng.random(), self._host.watches
         if dice < 0.25:
-            watches.block(stream, rng.random() * rng.choice(HOLD_SECONDS_MAX))
+            watches.block(stream, rng.random() * rng.choice(HOLD_SECONDS_MAX) * self._slowness)
         elif dice < 0.4:
             watches.close(stream)
             self.lose(stream)

@@ -44,16 +44,17 @@ class WatchRecord:
     has_puts: bool = True
     has_deletes: bool = True
     has_fragments: bool = False
+    has_notifications: bool = True
     start: int = 0  # 0: the revision after its first creation
     next_revision: int = 0  # the first one that it has not been told of
     told: list[Told] = field(default_factory=list)
 
     def make_request(self, watch_id: int) -> rpc_pb2.WatchCreateRequest:
         request = rpc_pb2.WatchCreateRequest(
-            key=self.key,
+            key=b"" if self.key == ALL_KEYS and self.has_fragments else self.key,  # both mean the lowest key
             range_end=self.end,
             start_revision=self.next_revision or self.start,
-            progress_notify=True,
+            progress_notify=self.has_notifications,
             prev_kv=self.has_previous,
             fragment=self.has_fragments,
             watch_id=watch_id,

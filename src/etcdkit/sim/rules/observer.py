@@ -12,7 +12,7 @@ from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
 from etcdkit.raft.constants import LEADER, MSG_PROP, MSG_READ_INDEX_RESP, MSG_SNAP, MSG_VOTE, MSG_VOTE_RESP
 from etcdkit.sim.applier import read_v2_tree
 from etcdkit.sim.cues import MemberAction, Rare
-from etcdkit.sim.requests import ClientOperation, LeaseGrant, Range, read_answer
+from etcdkit.sim.requests import ClientOperation, LeaseGrant, Range, is_serializable, read_answer, reads_keys
 from etcdkit.sim.rules.arrivals import find_rare_states
 from etcdkit.sim.rules.durability import DurabilityRules
 from etcdkit.sim.rules.forwarding import ForwardingRules
@@ -250,18 +250,28 @@ class MemberObserver:
         request = arrival.operation.request
         if isinstance(result, AuthOldRevision):
             self._member.give(Rare.OUTDATED_LOGIN)
-        if isinstance(request, Range):
-            self._check_read(arrival, request, result)
+        if reads_keys(request):
+            self._check_read(arrival, result)
         elif isinstance(request, LeaseGrant) and isinstance(result, Answer):
             self.leases.note_granted(arrival.operation, request.lease, read_answer(request, result)[1])
 
-    def _check_read(self, arrival: Arrival, request: Range, result: Result) -> None:
+    @property
+    def has_reads(self) -> bool:
+        """Whether a read of keys has no result yet."""
+        return any(reads_keys(arrival.operation.request) for arrival in self._requests.values())
+
+    def _check_read(self, arrival: Arrival, result: Result) -> None:
         member, server, operation = self._member, self._member.server, arrival.operation
         operation.auth_revision = server.auth.revision if server.auth.is_enabled else 0
+        applied = server.raft.applied_index
+        if isinstance(result, Answer) and applied < arrival.committed and not is_serializable(operation.request):
+            member.fail(f"reads at {applied}, but {arrival.committed} was committed before: {operation}")
+        if isinstance(operation.request, Range):
+            self._check_revision(arrival, operation.request, result)
+
+    def _check_revision(self, arrival: Arrival, request: Range, result: Result) -> None:
+        member, server, operation = self._member, self._member.server, arrival.operation
         if isinstance(result, Answer):
-            if not request.is_serializable and server.raft.applied_index < arrival.committed:
-                applied = server.raft.applied_index
-                member.fail(f"reads at {applied}, but {arrival.committed} was committed before: {operation}")
             if 0 < request.revision < arrival.compact_revision:
                 member.fail(f"reads a revision that it has compacted: {operation}")
         elif isinstance(result, Compacted) and request.revision >= server.store.compact_revision:
