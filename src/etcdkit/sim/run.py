@@ -315,6 +315,7 @@ class Run:
         self._ask(cluster, members[-1], LeaseGrant(lease, 3))  # it exists already
         for member in members:
             self._ask(cluster, member, Renew(lease))
+            self._ask(cluster, member, Renew(lease, is_periodic=True))
             self._ask(cluster, member, LeaseQuery(lease))
         self._ask(cluster, members[-1], LeaseRevoke(lease))
 

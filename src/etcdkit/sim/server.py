@@ -151,7 +151,8 @@ class ObservedServer(Server):
         self.observer.on_installed()
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None:
-        super().on_leader_change(leader_id, is_self=is_self)
+        with self.observer.leases.changing_leader(leader_id):
+            super().on_leader_change(leader_id, is_self=is_self)
         self._context.trace.add(self.member_id, "leader", f"{leader_id} in term {self.raft.term}")
 
     def on_conf_change(self, entry: Entry) -> None:

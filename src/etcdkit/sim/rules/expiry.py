@@ -6,8 +6,8 @@ Rules
   * A search for expired leases finds all of them. One whose revocation has failed is found again after 3 s.
   * A lease that needs a checkpoint gets one within the interval, with its remaining time.
   * A description has the lease's remaining time, its TTL and its keys, and never shows half of an entry.
-  * The clock of leases follows the member's clock. It leaves out a pause, and all but a quarter of a second of a gap
-    between two readings, or of one entry.
+  * The clock of leases follows the member's clock. It stops while a leadership check is overdue. It leaves out all
+    but a quarter of a second of a gap between two readings, or of one entry.
 """
 
 from __future__ import annotations
@@ -125,6 +125,13 @@ class LeaseClockRules:
         self._read, clock._clock = clock._clock, self._on_read
         self._read_at, self._expected = clock._looked_at, clock._now
         self._entry_index, self._left_seconds = 0, 0.0  # what may still pass during that entry
+
+    def check_pause(self) -> None:
+        """Call it just after the member has decided about a pause."""
+        server = self._member.server
+        since, now = server.leases._leadership_check._asking_since, server.environment.loop.time()
+        if self._clock.is_paused != (since is not None and now - since >= server.settings.election_timeout_seconds):
+            self._member.fail(f"stops the clock of leases wrongly, or not at all; it has asked a quorum at {since}")
 
     def _on_read(self) -> float:
         if abs(self._clock._now - self._expected) > TOLERANCE_SECONDS:

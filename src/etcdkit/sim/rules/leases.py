@@ -6,6 +6,8 @@ Rules
   * A leader renews or expires a lease only within an election timeout of a round that has confirmed it. Beyond that,
     the client gets a TTL that is shorter by the excess.
   * A renewal needs a lease that has not expired, and never shortens it. One that was quick is not refused afterwards.
+  * A leader refuses a keep-alive only if it was deposed, was slow, or may have failed to reset a checkpoint.
+  * No request goes on waiting for a deposed leader. With fast failover, each goes to the next leader at once.
   * Each TTL that a client gets comes from a renewal after its request, and each "not found" from a round after it.
   * No deadline and no checkpoint ends before a promise.
   * Expiries and checkpoints enter the log only in the term that has decided them.
@@ -14,6 +16,8 @@ Rules
 from __future__ import annotations
 
 import math
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.pb.raft_values import Entry
@@ -85,14 +89,31 @@ class LeaseRules:
 
     async def _on_keep_alive(self, lease_id: int) -> int:
         """Its caller would try again, and so hide the refusal, unless all links are slow."""
-        arrived_at = self._schedule.now
+        arrived_at, term = self._schedule.now, self._find_serving_term()
         try:
             return await self._keep_alive(lease_id)
         except NotPrimary:
             is_quick = (self._schedule.now - arrived_at) * self._member.clock_rate < self._timeout_seconds
             if is_quick and self._renewed_in_event == self._schedule.number:
                 self._member.fail(f"renews lease {lease_id} in time, and then refuses the keep-alive")
+            elif is_quick and 0 < term == self._find_serving_term() and not self._lessor._are_checkpoints_on:
+                self._member.fail(f"leads, and refuses a keep-alive of lease {lease_id} at once")
             raise
+
+    def _find_serving_term(self) -> int:
+        """Return the term in which it renews leases; 0 if it does not."""
+        member = self._member
+        is_serving = self._lessor.is_primary and member.raft.role == LEADER and not member.server.service.is_stopped
+        return member.raft.term if is_serving else 0
+
+    @contextmanager
+    def changing_leader(self, leader_id: int) -> Iterator[None]:
+        server = self._member.server
+        was_leader = self._lessor.is_primary or server.leases.waits_for_term
+        yield
+        if (was_leader and leader_id != server.member_id) or (leader_id and server.settings.fast_failover):
+            if any(attempt.when() is None for attempt in server.leases._forwarding._attempts):
+                self._member.fail("lets a lease request wait for the former leader")
 
     def _on_expired(self, now: float, limit: int) -> list[int]:
         expired = self._take_expired(now, limit)
@@ -156,6 +177,7 @@ class LeaseRules:
             self._member.fail("does not lead, and still counts the time of leases")
 
     def check_deadlines(self) -> None:
+        self._clock_rules.check_pause()
         if self._lessor.is_primary and self._member.raft.role != LEADER:
             return  # it was deposed just now, and its next turn drops the deadlines
         self._expiry.check_deadlines()

@@ -123,6 +123,7 @@ class MemberObserver:
             self._durability.check_sent(message)
             self.leading.check_sent(message)
             self.reads.check_sent(message)
+            self._replies.check_sent(message)
             if message.type == MSG_PROP:
                 self._member.give(MemberAction.FORWARD)
                 for entry in message.entries:

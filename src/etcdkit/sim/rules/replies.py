@@ -2,13 +2,16 @@
 
 Rules
   * A vote or a pre-vote is granted unless a rule forbids it.
+  * A replaced leader, and a pre-candidate of an earlier term, are told the current term.
   * A heartbeat is answered, and its commit index is adopted.
   * An append that fits the log is accepted, with its commit index. One that does not fit is rejected. One with entries
     is answered.
   * A voter campaigns at once when its leader tells it to.
   * A leader counts each acknowledgement, and commits what a quorum has. It sends entries to a follower that lacks some:
-    after an acknowledgement as many as the window allows, and again after each response to a heartbeat.
-  * The successor in a leader transfer is told to campaign as soon as it has the whole log.
+    some are in flight after each acknowledgement, and it sends again after each response to a heartbeat.
+  * The successor in a leader transfer is told to campaign as soon as it has the whole log, and nobody else is.
+  * Reads that wait for the first commit of a leader go on with it.
+  * An append with several entries keeps to the size limit.
   * All messages leave in their turn, except those that only carry a commit index.
 """
 
@@ -53,10 +56,12 @@ class ReplyRules:
 
     def check_step(self, message: Message, before: RaftFields, sent: list[Message]) -> None:
         """`sent`: the messages that this one has caused, also those that wait for the disk."""
-        if message.term < before.term or not self._member.is_running:
+        if not message.term or not self._member.is_running:
             return
         replies, fault = [each for each in sent if each.to == message.from_], ""
-        if message.type in (MSG_VOTE, MSG_PRE_VOTE):
+        if message.term < before.term:
+            fault = "does not tell its term" if self._must_tell_term(message) and not replies else ""
+        elif message.type in (MSG_VOTE, MSG_PRE_VOTE):
             fault = self._find_refused_vote(message, before, replies)
         elif message.type == MSG_HEARTBEAT:
             is_answered = [each.context for each in replies] == [message.context]
@@ -67,8 +72,15 @@ class ReplyRules:
             fault = "does not campaign" if self._raft.term == message.term and self._may_campaign() else ""
         elif message.type in (MSG_APP_RESP, MSG_HEARTBEAT_RESP) and self._raft.role == LEADER:
             fault = self._find_leader_fault(message, {each.type for each in replies})
+            if self._raft.pending_reads and self._raft.log.committed > before.committed:
+                fault = "commits, and lets reads wait for that"
         if fault:
             self._member.fail(f"{fault}: {describe(message)} at {before}")
+
+    def _must_tell_term(self, message: Message) -> bool:
+        """Without both options, our own requests for votes tell it."""
+        is_unheard = self._raft.config.check_quorum or self._raft.config.pre_vote
+        return message.type == MSG_PRE_VOTE or (is_unheard and message.type in (MSG_APP, MSG_HEARTBEAT))
 
     def _find_refused_vote(self, request: Message, before: RaftFields, replies: list[Message]) -> str:
         if request.term > before.term:
@@ -112,11 +124,21 @@ class ReplyRules:
             return "does not count an acknowledgement"
         if may_send and progress.next <= log.last_index and not (len(progress.inflights) or progress.is_flow_paused):
             return "has entries for a follower, and none in flight"
-        if (response.from_, response.index) == (raft.transferee, log.last_index) and MSG_TIMEOUT_NOW not in reply_types:
-            return "does not tell its successor to campaign"
+        if ((response.from_, response.index) == (raft.transferee, log.last_index)) != (MSG_TIMEOUT_NOW in reply_types):
+            return "does not tell its successor to campaign, or tells another member"
         holders = [member for member, each in raft.tracker.progress.items() if each.match >= response.index]
         is_due = log.committed < response.index and log.term(response.index) == raft.term
         return "does not commit what a quorum has" if is_due and is_quorum(holders, self._member.voters) else ""
+
+    def check_sent(self, message: Message) -> None:
+        raft = self._raft
+        if message.type == MSG_APP and len(message.entries) > 1:
+            if sum(len(entry.data) for entry in message.entries) > raft.config.max_size_per_message:
+                self._member.fail(f"sends too large an append: {describe(message)}")
+        elif message.type == MSG_TIMEOUT_NOW and (message.term, message.to) == (raft.term, raft.transferee):
+            progress = raft.tracker.progress.get(message.to)
+            if progress is not None and progress.match < raft.log.last_index:
+                self._member.fail(f"tells {message.to} to campaign, which lacks entries")
 
     def check_turn(self) -> None:
         outbox = self._member.server.raft_loop._outbox

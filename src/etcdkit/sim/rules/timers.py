@@ -2,7 +2,8 @@
 
 Rules
   * A leader sends a heartbeat to each member at each tick.
-  * It does not step down while a quorum has responded within an election timeout.
+  * It does not step down while a quorum has responded within an election timeout, nor after its own removal.
+  * It gives up a transfer after an election timeout.
   * A follower campaigns no earlier than an election timeout after the last message of its leader.
   * The election clock stops while the member's own vote is written. It is slow only after a vote has come in, and
     until there is a leader.
@@ -58,7 +59,7 @@ class TimerRules:
         if is_led:
             self._has_got_vote = False
         if role == LEADER:
-            self._check_leader(raft.messages[waiting:])
+            self._check_leader(raft.messages[waiting:], elapsed + 1)
         elif role == FOLLOWER != raft.role and self._leading.silent_ticks + 1 < raft.config.election_tick:
             member.fail(f"campaigns {self._leading.silent_ticks + 1} ticks after a message of its leader")
 
@@ -77,13 +78,15 @@ class TimerRules:
         is_unwritten = raft.vote != 0 and member.is_writing and not member.durable.has_voted(raft.term, raft.vote)
         return is_unwritten and not member.server.raft.has_effects  # otherwise the next turn begins the write
 
-    def _check_leader(self, messages: list[Message]) -> None:
+    def _check_leader(self, messages: list[Message], elapsed: int) -> None:
         member, raft, led = self._member, self._raft, self._leading.led
         if raft.role == LEADER:
+            if raft.transferee and elapsed >= raft.config.election_tick:
+                member.fail(f"still waits for its successor after {elapsed} ticks")
             told = {message.to for message in messages if message.type == MSG_HEARTBEAT}
             if untold := raft.tracker.progress.keys() - told - {raft.id}:
                 member.fail(f"leads, and lets a tick pass without a heartbeat for {sorted(untold)}")
             return
         active = [follower for follower, tick in led.heard_at.items() if tick > led.ticks - raft.config.election_tick]
-        if is_quorum([raft.id, *active], member.voters):
-            member.fail(f"steps down, although it has heard from {active} within an election timeout")
+        if raft.id not in member.voters or is_quorum([raft.id, *active], member.voters):
+            member.fail(f"steps down among {sorted(member.voters)}; it has heard from {active} within a timeout")
