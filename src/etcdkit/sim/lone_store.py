@@ -11,9 +11,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final
 
+from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.sim.applier import SLICE_SECONDS
+from etcdkit.sim.bad_txns import check_bad_txn
 from etcdkit.sim.clock import ProcessLoop, Schedule, as_any
 from etcdkit.sim.key_workload import KeyWorkload
 from etcdkit.sim.lone_backend import ColdBackend
@@ -33,12 +35,15 @@ from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.storage.schema.buckets import KEY
 
 # One of so many seeds has such a run, after that of its cluster.
-LONE_STORE_EVERY: Final = 10
+LONE_STORE_EVERY: Final = 8
+# The cheap shape, and the one with most rare states, come more often.
+SHAPES: Final = (*Shape, Shape.LONG_WAITS, Shape.LONG_WAITS, Shape.LARGE_VALUES)
 BATCHES: Final = 20
 # Ranges end up to three keys later, and the name of that key must have one digit.
 KEYS: Final = 7
 # The following times are multiplied by the slowness of a run.
 BATCH_SECONDS: Final = 0.3
+STALL_SECONDS_MAX: Final = 4.0
 HEALING_SECONDS: Final = 60.0
 PROGRESS_SECONDS: Final = 1.0
 LONG_SLOWNESS: Final = 40.0
@@ -47,6 +52,8 @@ LONG_TICK_SECONDS: Final = 0.5
 LONG_REFUSAL_SECONDS: Final = 100.0
 TICK_SECONDS: Final = 0.1
 WATCH_SECONDS: Final = 0.001
+# In a tick.
+COMPACTION_STEPS: Final = 3
 
 
 def has_lone_store(seed: int) -> bool:
@@ -58,7 +65,7 @@ class LoneStore:
 
     def __init__(self, usual: Settings, rng: random.Random, schedule: Schedule, trace: Trace) -> None:
         self._rng, self._schedule, self._trace = rng, schedule, trace
-        self.shape = rng.choice(list(Shape))
+        self.shape = rng.choice(SHAPES)
         self._settings = replace(
             usual, keys=KEYS, value_bytes=0, large_value_share=0.0, bulk_share=0.0, option_share=0.8
         )
@@ -68,7 +75,10 @@ class LoneStore:
         self._slices = (64, 300, SLICE_KVS) if self.shape is Shape.MANY_KEYS else (1, 3, SLICE_KVS, SLICE_KVS)
         self._backend = ColdBackend(rng, rng.choice((0.0, 0.0, 0.2)))
         self._store = Store(
-            self._backend, are_compactions_hashed=rng.random() < 0.5, slice_kvs=rng.choice(self._slices)
+            self._backend,
+            are_compactions_hashed=rng.random() < 0.5,
+            slice_kvs=rng.choice(self._slices),
+            behavior=rng.choice(list(BEHAVIORS.values())),
         )
         self._store.restore()
         self._model = Model()
@@ -188,8 +198,9 @@ class LoneStore:
         now = self._schedule.now
         self._watchable.tick(now, self._is_quota_near)
         self.watches.on_tick(now, self._is_quota_near)
-        if not self._is_applying:
-            self._store.compact_step(self._rng.choice((3, 1000)))
+        if self._store.is_compacting and not self._is_applying:
+            for _ in range(COMPACTION_STEPS):
+                self._store.compact_step(self._rng.choice((3, 1000)))
         self._schedule.call_later(LONG_TICK_SECONDS if self._is_slow else TICK_SECONDS, self._tick)
 
     # -- requests
@@ -198,25 +209,27 @@ class LoneStore:
         rng = self._rng
         for number in range(BATCHES):
             self._is_applying, self._is_quota_near = True, rng.random() < 0.1
-            steps = self._apply_batch(choose_batch(self.shape, number, rng, self._workload, self._settings.keys))
+            writes = choose_batch(self.shape, number, rng, self._workload, KEYS)
+            for watcher in self._watchers:
+                if rng.random() < (0.5 if len(writes) >= KEYS else 0.03):
+                    self.watches.block(watcher.stream, rng.random() * STALL_SECONDS_MAX * self._slowness)
+            steps = self._apply_batch(writes)
             if rng.random() < 0.06:  # a snapshot has these changes
                 list(steps)
                 self._restore()
             yield from steps
             self._is_applying = False
+            check_bad_txn(rng)
             for _ in range(2):
                 self._begin_read()
             if rng.random() < 0.2:
                 revision = rng.choice((0, -1, self._model.compacted, self._workload.choose_revision()))
-                self._start(self._reads.hash(revision))
+                self._start(self._delay(self._reads.hash(revision)))
             yield rng.choice((0.001, 2 * BATCH_SECONDS * rng.random())) * self._slowness + SLICE_SECONDS
 
     def _apply_batch(self, writes: list[Write]) -> Iterator[None]:
         for request in writes:
-            try:
-                answer: Answer | EtcdError = yield from self._apply(request)
-            except EtcdError as error:
-                answer = error
+            answer = yield from self._apply_in_slices(request)
             found, expected = read_answer(request, answer), self._model.apply(request)
             if found != expected or self._store.current_revision != self._model.revision:
                 raise InvariantError(f"a lone store answers {found} instead of {expected} to {request}"[:2000])
@@ -228,6 +241,24 @@ class LoneStore:
             self._model.apply(Compact(revision))
             self._store.compact(revision)
         self._trace.add(0, "batch", f"{len(writes)} to r{self._model.revision} c{self._model.compacted}")
+
+    def _apply_in_slices(self, request: Write) -> Steps[Answer | EtcdError]:
+        """Check that no slice changes many more keys than it should."""
+        steps, store = self._apply(request), self._store
+        try:
+            while True:
+                keys = store.keys_total
+                try:
+                    next(steps)
+                finally:
+                    if abs(store.keys_total - keys) > 2 * store.slice_kvs + 1:
+                        raise InvariantError(f"a slice of a write goes from {keys} keys to {store.keys_total}")
+                yield
+        except StopIteration as done:
+            answer: Answer = done.value
+            return answer
+        except EtcdError as error:
+            return error
 
     def _apply(self, request: Write) -> Steps[Answer]:
         store, message = self._store, to_proposal(request)[1]
@@ -252,4 +283,10 @@ class LoneStore:
                 key, end = choose_span(self._rng)
                 request = replace(request, key=key, end=end)
             self._reads.check_estimates(request)
-        self._start(self._reads.read(request, self._rng.choice(self._slices)))
+        self._start(self._delay(self._reads.read(request, self._rng.choice(self._slices))))
+
+    def _delay(self, steps: Iterator[None]) -> Iterator[float | None]:
+        """Let writes and compactions pass one of the first slices."""
+        delayed = self._rng.randrange(4)
+        for number, _ in enumerate(steps):
+            yield self._rng.random() * STALL_SECONDS_MAX * self._slowness if number == delayed else None

@@ -50,7 +50,7 @@ def choose_batch(shape: Shape, number: int, rng: random.Random, usual: KeyWorklo
     if shape is Shape.LARGE_VALUES and number % 8 == 2:
         values = [make_large(b"v%d" % number, rng.choice(LARGE_VALUE_BYTES)) for _ in range(keys)]
         puts = [Put(b"k%d" % at, value) for at, value in enumerate(values)]
-        return [Txn((), tuple(puts), ())] if dice < 0.2 else [*puts]
+        return [Txn((), tuple(puts), ())] if dice < 0.35 else [*puts]
     if shape is Shape.LARGE_VALUES and number % 8 == 3 and dice < 0.7:
         return [Delete(ALL_KEYS, ALL_KEYS)]
     return [usual.choose_write() for _ in range(rng.choice((1, 1, 4)))]
