@@ -21,15 +21,18 @@ from etcdkit.sim.client import APPLIED_ERRORS, UNSURE_ERRORS
 from etcdkit.sim.cues import Rare
 from etcdkit.sim.rules.member import ObservedMember
 from etcdkit.state.apply.applier import Result
+from etcdkit.storage.schema.buckets import KEY
 from etcdkit.transport.flow.budget import MINIMUM_BYTES, Accounts, Budget
 
-# Of linearizable reads, in runs with large values and in others.
-CROWD_SHARES: Final = (0.05, 0.003)
+# Of linearizable reads: usually, and just after the write of a large value.
+CROWD_SHARE: Final = 0.003
+LARGE_CROWD_SHARE: Final = 0.6
+LARGE_BYTES: Final = 100_000
 CALLERS: Final = 12
 LEAVING_SHARE: Final = 0.1
 BUDGET_BYTES: Final = 32 << 20
 SHORTAGE_BYTES: Final = 1 << 40
-SHORTAGE_SECONDS_MAX: Final = 1.0
+SHORTAGE_SECONDS_MAX: Final = 0.4
 TURN_BYTES: Final = 1 << 20
 # The response that passes the limit, and one of each lane of sliced reads.
 EXTRA_RESPONSES: Final = 3
@@ -58,9 +61,8 @@ class ReadCrowds:
     def maybe_gather(self, submit: Callable[[int], None]) -> None:
         """`submit` sends a linearizable read with a call id."""
         context, rng = self._member.context, self._rng
-        if not (rng.random() < CROWD_SHARES[not context.settings.large_value_share] and context.is_chaos):
-            return
-        if not self.is_over:
+        share = LARGE_CROWD_SHARE if self._has_new_large_value() else CROWD_SHARE
+        if not (rng.random() < share and context.is_chaos and self.is_over):
             return
         self._sizes = {}
         if rng.random() < 0.5:
@@ -72,6 +74,10 @@ class ReadCrowds:
             on_result = partial(self._check_result, place, is_wanted)
             self._callers[place] = self._member.server._responses.own_call_id(on_result, is_wanted)
             submit(self._callers[place])
+
+    def _has_new_large_value(self) -> bool:
+        records = self._member.disk.database.tables[KEY]
+        return bool(records) and len(records.peekitem()[1]) > LARGE_BYTES
 
     def _is_before(self, time: float) -> bool:
         return self._loop.time() < time
