@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from typing import Final
 
 from etcdkit.sim.backend import Database, VirtualBackend
-from etcdkit.storage.backend.bucket_store import Item
 from etcdkit.storage.schema.buckets import Bucket
 
 ENOUGH_BYTES: Final = 1 << 20

@@ -274,7 +274,7 @@ class LoneStore:
         self._store.restore(restored)
         self._watchable.restore()
         self.watches.write()
-        self._start(restored.index.free_steps())
+        list(restored.index.free_steps())  # at once: the number of steps depends on the hashes of this process
 
     def _begin_read(self) -> None:
         request = self._workload.choose_read()

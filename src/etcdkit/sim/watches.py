@@ -41,7 +41,7 @@ class WatchStreams:
         member: WatchedMember,
         loop: ProcessLoop,
         rng: random.Random,
-        on_watch: Callable[[int, rpc_pb2.WatchResponse], None],
+        on_watch: Callable[[int, rpc_pb2.WatchResponse], object],
         *,
         guard: Callable[[Callable[[], None]], None],
         is_chaos: Callable[[], bool],
