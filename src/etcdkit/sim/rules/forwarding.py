@@ -8,7 +8,6 @@ Rules, for a member that knows its leader, has applied an entry of that term, an
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import Final
 
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
@@ -34,7 +33,7 @@ class ForwardingRules:
         self._received: dict[bytes, tuple[int, int]] = {}  # term and tick by data, until it is passed on
         self._ticks = 0
         self._was_ready = False  # at a tick that no turn has followed yet
-        self._overdue_ticks: Counter[int | bytes] = Counter()
+        self._overdue_ticks: dict[int | bytes, int] = {}
 
     def note_received(self, message: Message) -> None:
         """Call it before the member handles the message. One with a membership change may wait for a transfer."""
@@ -58,14 +57,15 @@ class ForwardingRules:
 
     def on_tick(self) -> None:
         self._ticks += 1
-        self._was_ready = self._is_ready()
+        is_awaited = self._member.server.service._waiting or self._received
+        self._was_ready = bool(is_awaited) and self._is_ready()
 
     def check_turn(self) -> None:
         was_ready, self._was_ready = self._was_ready, False
         if not (was_ready and self._is_ready()):
             return
-        overdue = [*self._list_own(), *self._list_received()]
-        self._overdue_ticks = Counter({each: self._overdue_ticks[each] + 1 for each in overdue})
+        overdue: list[int | bytes] = [*self._list_own(), *self._list_received()]
+        self._overdue_ticks = {each: self._overdue_ticks.get(each, 0) + 1 for each in overdue}
         for each, ticks in self._overdue_ticks.items():
             if ticks >= OVERDUE_TICKS_MAX:
                 what = f"request {each:x}" if isinstance(each, int) else "the proposal of another member"

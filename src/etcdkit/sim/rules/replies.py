@@ -56,7 +56,7 @@ class ReplyRules:
 
     def check_step(self, message: Message, before: RaftFields, sent: list[Message]) -> None:
         """`sent`: the messages that this one has caused, also those that wait for the disk."""
-        if not message.term or not self._member.is_running:
+        if not message.term:
             return
         replies, fault = [each for each in sent if each.to == message.from_], ""
         if message.term < before.term:
@@ -74,7 +74,7 @@ class ReplyRules:
             fault = self._find_leader_fault(message, {each.type for each in replies})
             if self._raft.pending_reads and self._raft.log.committed > before.committed:
                 fault = "commits, and lets reads wait for that"
-        if fault:
+        if fault and self._member.is_running:
             self._member.fail(f"{fault}: {describe(message)} at {before}")
 
     def _must_tell_term(self, message: Message) -> bool:
@@ -142,7 +142,10 @@ class ReplyRules:
 
     def check_turn(self) -> None:
         outbox = self._member.server.raft_loop._outbox
-        self._is_backlogged = not outbox.is_empty and (self._is_backlogged or outbox._entries_sent >= ENTRIES_PER_TURN)
+        if not outbox._messages:
+            self._is_backlogged = False
+            return
+        self._is_backlogged = self._is_backlogged or outbox._entries_sent >= ENTRIES_PER_TURN
         for message in outbox._messages:
             if (message.type != MSG_APP or message.entries) and not self._is_backlogged:
                 self._member.fail(f"ends a turn, and holds back {describe(message)}")
