@@ -6,7 +6,7 @@ import random
 from collections.abc import Sequence
 from typing import Final
 
-from etcdkit.sim.backend import Database, VirtualBackend
+from etcdkit.sim.backend import Database, Item, VirtualBackend
 from etcdkit.storage.schema.buckets import Bucket
 
 ENOUGH_BYTES: Final = 1 << 20
