@@ -71,10 +71,9 @@ MUTATED: Final = (
 LEFT_OUT: Final = {
     "texts": "describe.py status.py name_alarm",
     "replaced": "disk_thread.py heartbeat_delay.py export_stream.py log_spill.py _read_verified",
-    "client APIs": "validate.py intervals.py range_chunks.py encode_steps is_txn_readonly is_txn_serializable "
-    "split_envelope check_lease_view check_lease_list check_proposal list_alarms",
-    "passwords and tokens": "_reload_passwords find_token find_token_again password_hash _authenticate "
-    "change_password _read_password _describe_user _describe_role _has_role",
+    "client APIs": "validate.py intervals.py range_chunks.py encode_steps is_txn_readonly "
+    "split_envelope check_lease_view check_lease_list check_proposal",
+    "expiry of tokens": "find_token_again",
     "offline commands": "offline_hash.py",
 }
 # The report counts the mutants that so many seeds have found.
