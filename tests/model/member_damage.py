@@ -1,7 +1,6 @@
 """Damages the files of a member: at random places, or in records that a rescue must decide about.
 
-Two kinds of damage leave no trace and are not made: a changed byte before an import, in a value that the log cannot be
-compared with, and zeros from the end of a record to the end of the log.
+One kind of damage leaves no trace and is not made: zeros from the end of a record to the end of the log.
 """
 
 import os

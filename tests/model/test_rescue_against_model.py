@@ -16,7 +16,9 @@ from etcdkit.admin.advice import report_of
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.repair import findings
 from etcdkit.server.repair.rescue import rescue
+from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
 from tests.model import member_damage
 from tests.model.member_damage import Damage
@@ -44,11 +46,17 @@ DAMAGES_OTHERWISE = [*[member_damage.damage_at_random] * 6, member_damage.damage
 NEWEST = 1 << 60
 
 
+def revisions_around(gap):
+    """Return the revisions that the report names for a gap."""
+    first = decode_revision(gap.after)[0] if gap.after else 1
+    return range(first, decode_revision(gap.before)[0] + 1 if gap.before else NEWEST)
+
+
 class Outcome:
     """The result of a rescue, and what its report says."""
 
     def __init__(self, rescued):
-        self.report = report = report_of(rescued)
+        self.report = report_of(rescued)
         self.v2 = read_v2(rescued.v2store)
         self.buckets = {
             name: dict(item for items in rescued.database.iterate(name.encode()) for item in items)
@@ -61,31 +69,26 @@ class Outcome:
         newest = {kv.key: None if is_deleted else kv for _, kv, is_deleted in self.records}
         self.keys = {key: kv for key, kv in newest.items() if kv is not None}
 
-        def numbers(pattern):
-            return [int(number) for number in re.findall(pattern, report)]
+        def each_of(*kinds):
+            return [each for each in rescued.findings if isinstance(each, kinds)]
 
-        def ranges(pattern):
-            gaps = re.findall(
-                pattern.replace("GAP", r"keys written between revision (\d+) and (\d+|the newest)"), report
-            )
-            return [range(int(first), int(last) + 1 if last.isdigit() else NEWEST) for first, last in gaps]
-
-        self.key_gaps = ranges("MISSING: GAP")
-        self.doubtful_gaps = ranges("UNCERTAIN: GAP")
-        self.suspects = set(numbers(r"UNCERTAIN: the value of .* at revision (\d+)"))
-        self.contradicted = set(numbers(r"at revision (\d+) is corrupt"))
-        self.unchecked_until = max(numbers(r"values up to revision (\d+)"), default=0)
-        self.lost_buckets = set(re.findall(r"MISSING: some of the bucket (\w+)", report))
-        self.lacks_key_checksums = bool(re.search(r"in the buckets: .*\bkey\b", report))
-        self.lacks_start = "the keys with which this member was restored" in report
-        self.lacks_v2_start = "the keys of the v2 API with which" in report
-        self.doubts_access_control = "UNCERTAIN: access control" in report
-        self.has_unfinished_commit = "a commit that a crash interrupted" in report
-        self.first_uncommitted = min(numbers(r"UNCERTAIN: entr(?:y|ies) (\d+).*taken as committed"), default=None)
-        ends = numbers(r"written after raft index (\d+)")
+        self.key_gaps = [revisions_around(each.gap) for each in each_of(findings.LostKeys)]
+        self.doubtful_gaps = [revisions_around(each.gap) for each in each_of(findings.DoubtfulRefill)]
+        self.suspects = {each.revision for each in each_of(findings.SuspectValue)}
+        self.contradicted = {each.revision for each in each_of(findings.ContradictedValue)}
+        self.unchecked_until = max((each.revision for each in each_of(findings.UncheckedValues)), default=0)
+        self.lost_buckets = {buckets.NAMES[each.gap.bucket].decode() for each in each_of(findings.LostItems)}
+        self.lacks_key_checksums = any(buckets.KEY in each.affected for each in each_of(findings.LostChecksums))
+        self.lacks_start = bool(each_of(findings.LostRestoredKeys))
+        self.lacks_v2_start = bool(each_of(findings.LostRestoredV2Keys))
+        self.doubts_access_control = bool(each_of(findings.DoubtfulAccessControl))
+        self.has_unfinished_commit = bool(each_of(findings.UnfinishedCommit))
+        self.first_uncommitted = next((each.entries.first for each in each_of(findings.UncommittedEntries)), None)
+        ends = [NEWEST, *(each.index for each in each_of(findings.LostEnd, findings.AbruptEnd))]
+        lacking = [each.entries.first for each in each_of(findings.LostEntries, findings.UnappliedEntries)]
         # The last entry that the report claims to have.
-        self.index = min([*ends, *(index - 1 for index in numbers(r"MISSING: entr(?:y|ies) (\d+)")), NEWEST])
-        self.v2_index = min([*ends, *numbers(r"v2 API after raft index (\d+)"), NEWEST])
+        self.index = min(ends + [first - 1 for first in lacking])
+        self.v2_index = min(ends + [each.index for each in each_of(findings.LostV2Writes, findings.FurtherLearner)])
 
     def list_corrupt(self, history, damage):
         """Return the revisions whose value has a changed byte."""
@@ -102,10 +105,13 @@ def check_nothing_is_invented(history, damage, outcome):
         if is_named(revision, outcome) or (is_deleted and outcome.key_gaps and revision > history.stored_revision):
             continue
         if revision in corrupt_revisions:
-            # Only the log can show what was corrupt before an import, and only if it is aligned with the store's end.
+            # Without a sign of the import, only the log can show it, and only if it is aligned with the store's end.
+            has_sign = history.has_source or (history.has_id_file and "log lost" not in damage.in_log)
             is_aligned = damage.is_exact and history.stored_revision not in damage.values
-            is_untraceable = history.origin == Origin.IMPORTED and kv.key == SPOILED_KEY and not is_aligned
-            assert revision <= outcome.unchecked_until or outcome.lacks_key_checksums or is_untraceable, revision
+            is_untraceable = (
+                history.origin == Origin.IMPORTED and kv.key == SPOILED_KEY and not (has_sign or is_aligned)
+            )
+            assert revision <= outcome.unchecked_until or is_untraceable, revision
         elif change == (CHANGED_KEY, b"refused"):
             assert history.origin == Origin.OLD or outcome.lacks_key_checksums
         else:

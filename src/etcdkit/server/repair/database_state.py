@@ -10,16 +10,20 @@ from __future__ import annotations
 
 import hashlib
 import sys
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Callable, Container, Iterator
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
+
+from google.protobuf.message import DecodeError
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.store_id import IdFile
 from etcdkit.state.members.roster import Roster, read_roster
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import MIGRATED_KEY, MIGRATION_KEY
@@ -31,7 +35,7 @@ from etcdkit.storage.backend.salvage.walk import Gap, Salvage, read_notes, read_
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
-from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_revision
+from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_revision, is_tombstone
 
 Take = Callable[[Bucket, bytes, bytes], None]
 Walk = Callable[[PageFile, Roots, Take], Salvage]
@@ -45,13 +49,39 @@ _KUBERNETES_END = b'"\0'
 _MEMBER_BUCKETS = (buckets.MEMBERS, buckets.MEMBERS_REMOVED)
 
 
-class Suspect(NamedTuple):
-    """A record whose value may be damaged."""
+class Checksum(Enum):
+    """Where the checksum of a record comes from. An import and a migration give one to a corrupt record, too."""
 
-    key: bytes
+    OWN = auto()  # it was written with the record
+    PRESUMED_OWN = auto()  # nothing shows an import, but the ID file that would is lost
+    OWN_OR_IMPORT = auto()  # a store does not note the last revision of its import
+    MIGRATION = auto()
+    NONE = auto()  # there never was one, or it may be lost
+
+    @property
+    def may_be_own(self) -> bool:
+        return self not in (Checksum.MIGRATION, Checksum.NONE)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Checksums:
+    """The checksums of one state."""
+
+    migrated_until: int = 0  # the last revision that got its checksum from a migration
+    later: Checksum = Checksum.NONE  # of the revisions after it
+    are_late: bool = False  # users, roles and leases may have been written without one
+    lost_in: tuple[Bucket, ...] = ()  # some checksums of these buckets are lost
+
+    def of(self, revision: int) -> Checksum:
+        return Checksum.MIGRATION if revision <= self.migrated_until else self.later
+
+
+class PutRecord(NamedTuple):
+    """The record of a put, without its value."""
+
     revision: int
+    key: bytes
     digest: bytes  # see `digest_of`
-    reason: str = "has zeros where a lost sector would leave them"
 
 
 def digest_of(key: bytes, value: bytes) -> bytes:
@@ -63,14 +93,18 @@ def is_member_id(key: bytes) -> bool:
     return bool(key) and not key.strip(b"0123456789abcdef")
 
 
-def _suspect(record: bytes, stored: bytes) -> Suspect:
-    kv = KeyValue.FromString(stored)
-    return Suspect(kv.key, decode_revision(record)[0], digest_of(kv.key, kv.value))
+def _decode_record(name: bytes, stored: bytes) -> PutRecord:
+    """One that cannot be decoded has no key, so no request fits it."""
+    try:
+        kv = KeyValue.FromString(stored)
+    except DecodeError:  # a bbolt file is read without checks
+        kv = KeyValue()
+    return PutRecord(decode_revision(name)[0], kv.key, digest_of(kv.key, kv.value))
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class DatabaseState:
-    """One state of a database."""
+    """One state of a database, as its file shows it. `trust` says what follows from that."""
 
     name: str
     read: Callable[[Take], None]  # gives all items that are left
@@ -81,26 +115,14 @@ class DatabaseState:
     missing_records: int | None = 0
     is_openable: bool = False  # by LMDB, as it is
     unfinished: list[Item] = field(default_factory=list)  # of a commit that a crash interrupted
-    has_checksums: bool = False
-    trusted_after: int = 0  # the revisions up to here got no checksum when they were written
-    predates_checksums: bool = False  # users, roles and leases may have been written without one, too
-    is_unproven: bool = False  # nothing ties it to the log
-    unverified: list[Bucket] = field(default_factory=list)  # some of their checksums are lost
-    # These records can be read, but show signs of damage.
-    suspects: list[Suspect] = field(default_factory=list)
-    # These differ from the log, but the member has worked with them since an import. They do not end the replay.
-    inherited_suspects: list[Suspect] = field(default_factory=list)
+    checksums: Checksums = Checksums()
+    zeroed: frozenset[PutRecord] = frozenset()  # these have zeros where a lost sector would leave them
     member_ids: set[int] = field(default_factory=set)  # removed ones, too
     member_records: dict[bytes, bytes] = field(default_factory=dict)
-    compared_after: int = 0  # the values after this revision were compared with the log
 
     @property
     def is_whole(self) -> bool:
         return not self.gaps
-
-    @property
-    def is_doubtful(self) -> bool:
-        return bool(self.suspects or self.unverified or self.is_unproven)
 
     @property
     def key_gaps(self) -> list[Gap]:
@@ -115,6 +137,26 @@ class DatabaseState:
         if self.lacks(*_MEMBER_BUCKETS):
             return Roster(ids=frozenset(self.member_ids))
         return read_roster(self.index, self.member_ids, self.member_records)
+
+    def read_records(self, take: Callable[[PutRecord], None]) -> None:
+        """Give the records of all puts, unordered."""
+
+        def take_put(bucket: Bucket, name: bytes, stored: bytes) -> None:
+            if bucket == buckets.KEY and stored and not is_tombstone(name):
+                take(_decode_record(name, stored))
+
+        self.read(take_put)
+
+    def find_records(self, wanted: Container[PutRecord]) -> set[PutRecord]:
+        """Return those of some records that this state has."""
+        found: set[PutRecord] = set()
+
+        def take(record: PutRecord) -> None:
+            if record in wanted:
+                found.add(record)
+
+        self.read_records(take)
+        return found
 
     def copy_to(self, backend: Backend) -> None:
         """Write all items to an empty database."""
@@ -134,16 +176,15 @@ class DatabaseState:
         backend.flush()
 
 
-def find_states(data_dir: DataDir, store: Path | None) -> Iterator[DatabaseState]:
+def find_states(data_dir: DataDir, store: Path | None, id_file: IdFile | None = None) -> Iterator[DatabaseState]:
     """Yield the states of a directory, those of its `store` first. Each is read completely, to find what it lacks."""
-    verified: list[DatabaseState] = []
-    for state in _read_store(store) if store else ():
-        yield state
-        if state.has_checksums and buckets.KEY not in state.unverified:
-            verified.append(state)
+    checksum = _find_checksum(data_dir, id_file or IdFile())
+    states = _read_store(store, checksum) if store else []
+    yield from states
+    verified = [state for state in states if state.checksums.later.may_be_own]
     for path in [data_dir.db, data_dir.imported_db, *sorted(data_dir.snap.glob("*.snap.db"), reverse=True)]:
         if path != data_dir.db and is_lmdb(path):
-            yield from _read_store(path)
+            yield from _read_store(path, checksum)
             continue
         summary = _Summary()
         try:
@@ -160,9 +201,17 @@ def find_states(data_dir: DataDir, store: Path | None) -> Iterator[DatabaseState
             revision=summary.revision,
             member_ids=summary.member_ids,
             member_records=summary.member_records,
-            trusted_after=summary.revision,
-            predates_checksums=True,
+            checksums=Checksums(are_late=True),
         )
+
+
+def _find_checksum(data_dir: DataDir, id_file: IdFile) -> Checksum:
+    """Return where those checksums of a store come from that no migration has added."""
+    if id_file.import_digest:
+        return Checksum.OWN_OR_IMPORT
+    if id_file.store_id:
+        return Checksum.OWN
+    return Checksum.OWN_OR_IMPORT if data_dir.imported_db.exists() else Checksum.PRESUMED_OWN
 
 
 class _Summary:
@@ -175,8 +224,8 @@ class _Summary:
         self.member_ids: set[int] = set()
         self.member_records: dict[bytes, bytes] = {}
         self.empty: list[bytes] = []  # records without content
-        self.with_zero_sector: list[Suspect] = []
-        self.with_zero_end: list[Suspect] = []
+        self.with_zero_sector: list[PutRecord] = []
+        self.with_zero_end: list[PutRecord] = []
 
     def take(self, bucket: Bucket, key: bytes, value: bytes) -> None:
         if bucket == buckets.KEY:
@@ -184,9 +233,9 @@ class _Summary:
             if not value:
                 self.empty.append(key)
             elif _ZERO_SECTOR in value or (len(value) > _LARGE_BYTES and value.endswith(b"\0\0")):
-                self.with_zero_sector.append(_suspect(key, value))
+                self.with_zero_sector.append(_decode_record(key, value))
             elif value.endswith(b"\0") and not value.endswith(_KUBERNETES_END):
-                self.with_zero_end.append(_suspect(key, value))
+                self.with_zero_end.append(_decode_record(key, value))
         elif bucket == buckets.META and key == meta.CONSISTENT_INDEX and len(value) == 8:
             self.index = meta.decode_u64(value)
         elif bucket == buckets.META and key == meta.SCHEDULED_COMPACT_REVISION and is_revision(value):
@@ -210,12 +259,11 @@ class _Summary:
         return decode_revision(self.newest)[0] if self.newest else 0
 
 
-def _read_store(path: Path) -> list[DatabaseState]:
+def _read_store(path: Path, checksum: Checksum) -> list[DatabaseState]:
     """Return the newer state of a store, and the older one if the newer is damaged."""
     states: list[DatabaseState] = []
     has_checksums = old_layout.has_checksums(path)
     notes = read_notes(path)
-    migrated = _find_migrated_revision(notes)
     walk: Walk = read_verified if has_checksums else read_pages
     file = PageFile(path)
     try:
@@ -223,6 +271,12 @@ def _read_store(path: Path) -> list[DatabaseState]:
             summary = _Summary()
             salvage = walk(file, roots, summary.take)
             emptied = summary.find_emptied()
+            gaps = salvage.gaps + emptied
+            is_verified = has_checksums and buckets.KEY not in salvage.unverified
+            # Copies of rejected records at the end would look like those of an unfinished commit.
+            is_end_rejected = is_verified and any(gap.bucket == buckets.KEY and gap.before is None for gap in gaps)
+            # A lost sector that is not within one value also hits the head of a record, which is noticed.
+            zero_ends = summary.with_zero_end if salvage.damaged_pages and not is_verified else []
             state = DatabaseState(
                 name=str(path),
                 read=partial(_read_states, walk, path, [roots], emptied),
@@ -230,29 +284,25 @@ def _read_store(path: Path) -> list[DatabaseState]:
                 revision=summary.revision,
                 member_ids=summary.member_ids,
                 member_records=summary.member_records,
-                gaps=salvage.gaps + emptied,
+                gaps=gaps,
                 missing_records=None if emptied else salvage.missing_records,
                 is_openable=salvage.is_whole and not emptied and len(file.roots) == 2,
-                has_checksums=has_checksums,
-                trusted_after=min(migrated, summary.revision) if has_checksums else summary.revision,
-                predates_checksums=not has_checksums or MIGRATION_KEY in notes,
-                unverified=salvage.unverified,
+                unfinished=[] if states or is_end_rejected else read_unfinished(file, roots, summary.newest),
+                checksums=Checksums(
+                    migrated_until=_find_migrated_revision(notes) if has_checksums else 0,
+                    later=checksum if is_verified else Checksum.NONE,
+                    are_late=not has_checksums or MIGRATION_KEY in notes or checksum == Checksum.OWN_OR_IMPORT,
+                    lost_in=tuple(salvage.unverified),
+                ),
+                zeroed=frozenset(summary.with_zero_sector + zero_ends),
             )
-            is_verified = has_checksums and buckets.KEY not in salvage.unverified
-            # Copies of rejected records at the end would look like those of an unfinished commit.
-            if not states and not (is_verified and any(gap.before is None for gap in state.key_gaps)):
-                state.unfinished = read_unfinished(file, roots, summary.newest)
-            if not is_verified:
-                # A lost sector that is not within one value also hits the head of a record, which is noticed.
-                state.suspects = summary.with_zero_sector + (summary.with_zero_end if salvage.damaged_pages else [])
-            else:
-                state.suspects = [each for each in summary.with_zero_sector if each.revision <= migrated]
             states.append(state)
             if state.is_openable:
                 return states
         if len(states) == 2:  # What is damaged in the newer state may be whole in the older one.
-            states[0].read = partial(_read_states, walk, path, file.roots, states[0].gaps)
-            states[0].older_index = states[1].index
+            newer, older = states
+            read = partial(_read_states, walk, path, file.roots, newer.gaps)
+            states[0] = replace(newer, read=read, older_index=older.index)
     finally:
         file.close()
     return states
@@ -291,7 +341,7 @@ def _read_corrected(imported: Path, newest: bytes, store: DatabaseState, take: T
     """Give the items of an imported file, which has no checksums, and then the store's copies of its revisions."""
 
     def take_copy(bucket: Bucket, key: bytes, value: bytes) -> None:
-        if bucket == buckets.KEY and key <= newest and decode_revision(key)[0] > store.trusted_after:
+        if bucket == buckets.KEY and key <= newest and store.checksums.of(decode_revision(key)[0]).may_be_own:
             take(bucket, key, value)
 
     _read_bolt(imported, take)

@@ -58,6 +58,9 @@ class LogRemains:
     def entries_after(self, index: int) -> StoredEntries:
         return self.entries.select(lambda each: each > index)
 
+    def verified_after(self, index: int) -> StoredEntries:
+        return self.entries.select(lambda each: each > index and each not in self.unverified)
+
     def run_after(self, index: int) -> StoredEntries:
         """Return the verified entries that follow `index` without a gap."""
         later = self.entries_after(index)

@@ -17,6 +17,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, Snapshot
 from etcdkit.server.bootstrap.recover import prepare_backend
+from etcdkit.server.repair.findings import FurtherLearner
 from etcdkit.state.alarm import AlarmStore
 from etcdkit.state.apply.applier import Applier, Result
 from etcdkit.state.lease.lessor import Lessor, minimum_ttl_seconds
@@ -197,12 +198,9 @@ def replay_v2(
     return V2State(v2store, index, voter_ids, refused_learners)
 
 
-def find_learner_doubt(v2: V2State, known_index: int) -> str | None:
+def find_learner_doubt(v2: V2State, known_index: int) -> FurtherLearner | None:
     """Return why the v2 keys may be wrong, if the accepted members are known only up to the entry at `known_index`."""
     doubtful = [index for index in v2.refused_learners if index > known_index]
     if not doubtful or not has_user_content(v2.store):
         return None
-    return (
-        f"writes of the v2 API after raft index {doubtful[0]}: a further learner was taken as refused there. If "
-        "--max-learners allowed it, their indexes are too low, and those with prevIndex have other results"
-    )
+    return FurtherLearner(doubtful[0])

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.pb.raft_values import Entry
-from etcdkit.server.repair.database_state import DatabaseState
+from etcdkit.server.repair.database_state import Checksum, DatabaseState
 from etcdkit.server.repair.log_alignment import Anchor, LogAlignment, may_write
 from etcdkit.server.repair.log_remains import LogRemains
 from etcdkit.server.repair.log_replay import OfflineApplier, find_v3_request, puts_of
@@ -49,7 +49,7 @@ def refill(backend: Backend, state: DatabaseState, log: LogRemains, alignment: L
             break
         # Refused repeats of older requests can give the same neighbours, but another value in the gap.
         if not {checksum_of(*item) for item in made.items()}.issuperset(gap.checksums):
-            if _first_revision(gap) > state.trusted_after:
+            if state.checksums.of(_first_revision(gap)) != Checksum.MIGRATION:
                 break
             result.doubtful.append(gap)  # the checksum may be that of a record that was corrupt already
         for record, stored in made.items():

@@ -5,6 +5,7 @@ from contextlib import closing
 
 import pytest
 
+from etcdkit.base.invariant import StorageError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
@@ -19,7 +20,7 @@ from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
-from tests.unit.server.repair.test_log_replay import entry, v2
+from tests.unit.server.repair.test_log_replay import add_member, entry, v2
 from tests.unit.storage.stored import change_in_place, import_bolt, open_migrated, open_without_checksums
 
 START = 10  # the log begins after this entry
@@ -60,6 +61,12 @@ def write_member(data_dir, *special, unstored=(), open_store=Backend.open, commi
 
 def records_of(reader):
     return dict(item for items in reader.iterate(b"key") for item in items)
+
+
+def replace_store_by_bolt(data_dir):
+    with StoreReader(data_dir.db) as reader:
+        rewrite_bolt(reader, data_dir.path / "bolt", {})
+    (data_dir.path / "bolt").replace(data_dir.db)
 
 
 def zero_page(data_dir, index):
@@ -229,9 +236,7 @@ def test_a_value_that_differs_from_the_checksum_of_a_migration_is_named(tmp_path
 def test_a_checksum_from_an_import_does_not_hide_a_changed_byte(has_source, has_id_file, tmp_path):
     write_member(tmp_path, unstored=[failed_swap(101), put(102)])
     data_dir = DataDir(tmp_path)
-    with StoreReader(data_dir.db) as reader:
-        rewrite_bolt(reader, tmp_path / "bolt", {})
-    (tmp_path / "bolt").replace(data_dir.db)
+    replace_store_by_bolt(data_dir)
     change_in_place(data_dir.db, b"<70><", b"<70>!")
     if has_id_file:
         data_dir.id_file.write_bytes(IdFile(make_id(), digest_of_file(data_dir.db)).encode())
@@ -302,3 +307,41 @@ def test_a_loss_in_access_control_is_explained(tmp_path):
     write_member(tmp_path, add_role(1))
     change_in_place(tmp_path / "member/snap/db", b"\n\x07auditor", b"\n\x07auditoR")
     assert look(tmp_path)[1].uncertain == ["access control: it may be off, or have older passwords and permissions"]
+
+
+def test_of_two_states_that_give_the_same_keys_the_one_with_more_entries_is_taken(tmp_path):
+    """The older state stops at the swap, before the role."""
+    write_member(tmp_path, failed_swap(99), add_role(100), commit_at=98)
+    change_in_place(tmp_path / "member/snap/db", b"<5><", b"<5>!")
+    with rescue(DataDir(tmp_path), tmp_path / "scratch") as rescued:
+        assert [name for items in rescued.database.iterate(b"authRoles") for name, _ in items] == [b"auditor"]
+
+
+def test_of_two_states_that_give_the_same_entries_the_one_with_its_members_is_taken(tmp_path):
+    write_member(tmp_path, add_member(1, 0xABCDEF1), add_member(99, 2), add_role(100), commit_at=98)
+    path = tmp_path / "member/snap/db"
+    change_in_place(path, b"<5><", b"<5>!")
+    change_in_place(path, b"127.0.0.1:2", b"127.0.0.1:3")
+    _, rescued = look(tmp_path)
+    assert [text[:12] for text in rescued.missing] == ["keys written"]
+    assert rescued.notes[0].endswith("up to raft index 98")
+
+
+def test_imported_values_that_the_log_does_not_reach_are_said_to_be_unchecked(tmp_path):
+    write_member(tmp_path)
+    data_dir = DataDir(tmp_path)
+    replace_store_by_bolt(data_dir)
+    change_in_place(data_dir.db, b"<5><", b"<5>!")
+    data_dir.id_file.write_bytes(IdFile(make_id(), digest_of_file(data_dir.db)).encode())
+    import_bolt(data_dir.db, data_dir.member)
+    _, rescued = look(tmp_path)
+    assert not rescued.is_verified and rescued.notes[-2].startswith("values up to revision 11 cannot be compared")
+    assert rescued.notes[-1].startswith("users, roles and leases may have been written without checksums")
+
+
+def test_a_record_of_a_bbolt_file_that_cannot_be_decoded_is_named(tmp_path):
+    write_member(tmp_path)
+    replace_store_by_bolt(DataDir(tmp_path))
+    change_in_place(DataDir(tmp_path).db, b"\n\x05key30\x10\x1f\x18\x47", b"\xff" * 11)
+    with pytest.raises(StorageError, match="is no KeyValue"):
+        look(tmp_path)

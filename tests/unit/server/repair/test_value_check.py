@@ -5,8 +5,8 @@ from pathlib import Path
 
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.database_state import find_states
+from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import read_remains
-from etcdkit.server.repair.value_check import check_values
 from tests.unit.server.datadir.members import serve, utl
 
 
@@ -20,6 +20,6 @@ def test_restored_revisions_do_not_count_although_the_log_looks_complete(tmp_pat
     serve(tmp_path, "d")
     state = next(find_states(data_dir, data_dir.db))
 
-    check_values(state, read_remains(str(data_dir.wal)), is_from_nothing=True)
+    alignment = LogAlignment(read_remains(str(data_dir.wal)), state, is_from_nothing=True)
 
-    assert (state.compared_after, state.suspects) == (4, [])
+    assert (alignment.is_complete, alignment.compared_after, alignment.unlogged) == (False, 4, set())

@@ -1,0 +1,77 @@
+"""Chooses the state that a rescue begins with. The first row that applies decides.
+
+    some states lose nothing, with the log after them     the one that gets furthest; then one without a doubt; then
+                                                          the newest
+    the store's older state promises the most, and        the better one of these two in a dry run
+    entries can be applied to its newer state, too
+    otherwise                                             the state that promises the most
+
+A promise is an upper bound: it counts refused requests, and entries that a gap keeps from being applied. So it favours
+older states. A dry run is exact, but copies the whole database.
+"""
+
+from __future__ import annotations
+
+import tempfile
+from pathlib import Path
+from typing import NamedTuple
+
+from etcdkit.server.repair.database_state import DatabaseState
+from etcdkit.server.repair.log_remains import LogRemains
+from etcdkit.server.repair.log_replay import changes_database
+from etcdkit.server.repair.member_remains import CandidateState, MemberRemains, make_empty_candidate
+from etcdkit.server.repair.rebuild import GUARDS, rebuild
+from etcdkit.server.repair.trust import Level
+from etcdkit.storage.schema import buckets
+
+
+class _Rank(NamedTuple):
+    """The result of a dry run. More is better, and the first difference decides. Losses count as negative."""
+
+    revisions: int  # less the lost records
+    last_entry: int  # what a late entry wrote is more likely still current than an old record
+    low_levels: list[int]  # how much is at each level below UNCHECKED, from the lowest
+    gaps_in_other_buckets: int
+    buckets_without_checksums: int
+
+
+def choose(member: MemberRemains, scratch: Path, *, apply_uncertain: bool) -> CandidateState:
+    log, candidates = member.log, [*member.candidates]
+    if member.is_from_nothing:
+        candidates.append(make_empty_candidate("the beginning of the log"))
+    if not candidates:
+        return make_empty_candidate("the log alone")
+    index = max(each.state.index for each in candidates)
+    revision = max(each.state.revision for each in candidates)
+    complete = [
+        each
+        for each in candidates
+        if each.state.is_whole and log.reaches_from(each.state.index) >= index and _promise(each.state, log) >= revision
+    ]
+    if complete:
+        return max(
+            complete, key=lambda each: (log.reaches_from(each.state.index), not each.is_doubtful, each.state.index)
+        )
+    newest, best = candidates[0], max(candidates, key=lambda each: _promise(each.state, log))
+    if best is not newest and best.state.name == newest.state.name and not newest.state.lacks(*GUARDS):
+        return max(newest, best, key=lambda each: _try_out(member, each, scratch, apply_uncertain))
+    return best
+
+
+def _promise(state: DatabaseState, log: LogRemains) -> int:
+    """Return how many revisions a state and the entries after it give at most."""
+    count = max(1, state.revision) - (state.missing_records or 0)
+    return count if state.lacks(*GUARDS) else count + sum(map(changes_database, log.run_after(state.index)))
+
+
+def _try_out(member: MemberRemains, candidate: CandidateState, scratch: Path, apply_uncertain: bool) -> _Rank:
+    with tempfile.TemporaryDirectory(dir=scratch) as folder:
+        result = rebuild(member, candidate, Path(folder), apply_uncertain=apply_uncertain)
+    state = candidate.state
+    return _Rank(
+        revisions=result.revision - result.lost_records,
+        last_entry=result.index,
+        low_levels=[-candidate.trust.count(level, result.key_gaps) for level in Level if level < Level.UNCHECKED],
+        gaps_in_other_buckets=-sum(gap.bucket != buckets.KEY for gap in state.gaps),
+        buckets_without_checksums=-len(state.checksums.lost_in),
+    )
