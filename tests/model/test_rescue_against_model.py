@@ -34,6 +34,8 @@ from tests.model.member_history import (
 )
 
 SEEDS = int(os.environ.get("ETCDKIT_RESCUE_SEEDS", "10"))
+# 213: a suspect ends the replay after the imported file, so the damaged store gives more.
+FAILED_SEEDS = {213}
 DAMAGES_IF_CALM = [
     member_damage.damage_at_random,
     member_damage.damage_a_value,
@@ -237,7 +239,7 @@ def make_cases(seed, folder):
         yield history, copy, inflict(history, copy / "member", random)
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", sorted({*range(SEEDS), *FAILED_SEEDS}))
 def test_a_rescue_gives_what_the_member_had_or_names_the_difference(seed, tmp_path):
     for history, data_dir, damage in make_cases(seed, tmp_path / "cases"):
         if outcome := look(data_dir, damage):

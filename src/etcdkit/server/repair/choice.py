@@ -1,10 +1,11 @@
-"""Chooses the state that a rescue begins with. The first row that applies decides.
+"""Chooses the state that a rescue begins with.
 
-    some states lose nothing, with the log after them     the one that gets furthest; then one without a doubt; then
+    if some states lose nothing, with the log after them  the one that gets furthest; then one without a doubt; then
                                                           the newest
-    the store's older state promises the most, and        the better one of these two in a dry run
-    entries can be applied to its newer state, too
-    otherwise                                             the state that promises the most
+    otherwise                                             the one that promises the most
+
+That state must also beat the newest one in a dry run, if a suspect may end its replay, or if it is only the previous
+commit of the same damaged store. The newest state does not compete if no entries can be applied to it.
 
 A promise is an upper bound: it counts refused requests, and entries that a gap keeps from being applied. So it favours
 older states. A dry run is exact, but copies the whole database.
@@ -48,12 +49,16 @@ def choose(member: MemberRemains, scratch: Path, *, apply_uncertain: bool) -> Ca
         for each in candidates
         if each.state.is_whole and log.reaches_from(each.state.index) >= index and _promise(each.state, log) >= revision
     ]
+    newest = candidates[0]
     if complete:
-        return max(
+        best = max(
             complete, key=lambda each: (log.reaches_from(each.state.index), not each.is_doubtful, each.state.index)
         )
-    newest, best = candidates[0], max(candidates, key=lambda each: _promise(each.state, log))
-    if best is not newest and best.state.name == newest.state.name and not newest.state.lacks(*GUARDS):
+        may_fall_short = best.trust.may_mislead_replay
+    else:
+        best = max(candidates, key=lambda each: _promise(each.state, log))
+        may_fall_short = best.state.name == newest.state.name
+    if may_fall_short and best is not newest and not newest.state.lacks(*GUARDS):
         return max(newest, best, key=lambda each: _try_out(member, each, scratch, apply_uncertain))
     return best
 
