@@ -50,7 +50,7 @@ class WatchedMember:
     give: Callable[[Rare], None]
 
 
-class Source(Enum):
+class EventSource(Enum):
     """What has made the output."""
 
     NEW_EVENTS = auto()
@@ -89,7 +89,7 @@ class WatchRules:
         self._clock = clock
         self.streams: dict[int, StreamRecord] = {}  # by their numbers in the store
         self.creating = rpc_pb2.WatchCreateRequest()
-        self._source = Source.NEW_EVENTS
+        self._source = EventSource.NEW_EVENTS
         self._ticked_at = clock()
         self._held: HeldCompaction | None = None
         self._compaction = self._store.compaction  # a restore replaces it
@@ -122,7 +122,9 @@ class WatchRules:
     def begin_step(self) -> None:
         catch_up = self._watches._catch_up
         has_job = catch_up._jobs or catch_up._unsent._by_stream
-        self._source = Source.NEW_JOB if catch_up.unsent_revisions else Source.JOB if has_job else Source.STEP
+        self._source = (
+            EventSource.NEW_JOB if catch_up.unsent_revisions else EventSource.JOB if has_job else EventSource.STEP
+        )
 
     def note_restore(self) -> None:
         if self._compaction is not self._store.compaction:
@@ -151,9 +153,9 @@ class WatchRules:
             count += len(stream.watches)
             if stream.wants_progress and not stream.may_owe_progress and self._watches.is_synced(number):
                 self._fail("does not answer the progress request of a synced stream")
-            if self._source is not Source.NEW_EVENTS:
+            if self._source is not EventSource.NEW_EVENTS:
                 stream.granted_bytes, stream.was_long_blocked = -1, False
-        self._source = Source.NEW_EVENTS
+        self._source = EventSource.NEW_EVENTS
         if count != self._watches.watcher_count or (count and not self._store.is_watched):
             self._fail(f"has {count} watches, counts {self._watches.watcher_count}, and holds {self._store.watch_hold}")
         if self._watches.backlog_bytes > self._member.backlog_bytes:
@@ -183,13 +185,13 @@ class WatchRules:
 
     def _check_grant(self, stream: StreamRecord, outbox: list[Sized]) -> None:
         """A job asks in an earlier step than it sends, and it sends to a stream that was blocked meanwhile."""
-        if self._source in (Source.STEP, Source.JOB):
+        if self._source in (EventSource.STEP, EventSource.JOB):
             stream.unused_grants -= 1
-            if stream.unused_grants < 0 or (self._source is Source.STEP and stream.granted_bytes < 0):
+            if stream.unused_grants < 0 or (self._source is EventSource.STEP and stream.granted_bytes < 0):
                 self._fail("sends older events without a grant")
-        if stream.is_blocked and self._source in (Source.NEW_EVENTS, Source.STEP):
+        if stream.is_blocked and self._source in (EventSource.NEW_EVENTS, EventSource.STEP):
             self._fail("sends events to a blocked stream")
-        if self._source is Source.STEP:
+        if self._source is EventSource.STEP:
             # A grant is an estimate without previous values, and a revision is never cut.
             last = {response.watch_id: response.events[-1].kv.mod_revision for response, _ in outbox}
             sizes: Counter[int] = Counter()
@@ -215,11 +217,11 @@ class WatchRules:
         for unit, size in zip(units.values(), sizes, strict=True):
             if len(unit) > 1 and size + ENVELOPE_BYTES < fragment_bytes:
                 self._fail(f"cuts a response of {size} bytes into fragments")
-            if size > PREVIOUS_BYTES and self._source in (Source.NEW_EVENTS, Source.STEP):
+            if size > PREVIOUS_BYTES and self._source in (EventSource.NEW_EVENTS, EventSource.STEP):
                 previous = [len(event.prev_kv.value) for response, _ in unit for event in response.events]
                 if sum(previous[:-1]) > PREVIOUS_BYTES:
                     self._fail(f"loads previous values of {previous} bytes at once")
-        if self._source is Source.NEW_EVENTS:
+        if self._source is EventSource.NEW_EVENTS:
             for response, _ in outbox:
                 events, count = response.events, self._store.slice_kvs
                 if len(events) > count and events[0].kv.mod_revision == events[count].kv.mod_revision:
