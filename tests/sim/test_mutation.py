@@ -32,13 +32,16 @@ sys.path.append(str(Path(sys.argv[1]).parent))
 from door import admit
 
 def find_fault():
-    asyncio._set_running_loop(loop := asyncio.AbstractEventLoop())
+    before = asyncio.get_running_loop(), asyncio.current_task()
     calls = []
     answers = [admit(age, calls) for age in (5, 30)]
-    assert asyncio.get_running_loop() is loop
+    assert (asyncio.get_running_loop(), asyncio.current_task()) == before
     return "" if answers == [0, 30] and calls == [5, 30] else "wrong"
 
-fault, faults = run.run(range(len(mutants)), find_fault, lambda: 0.0)
+async def run_in_a_task():
+    return run.run(range(len(mutants)), find_fault, lambda: 0.0)
+
+fault, faults = asyncio.run(run_in_a_task())
 print([fault, *(faults.get(number) for number in range(len(mutants)))])
 """
 # The fault with each mutant; None if it makes no difference.

@@ -65,9 +65,10 @@ class Trial:
         """In the parent, wait for the child and return its fault."""
         reader, self._pipe = os.pipe()
         loop = asyncio._get_running_loop()
+        task = asyncio.current_task(loop) if loop else None
         pid = os.fork()
         if pid == 0:
-            asyncio._set_running_loop(loop)  # asyncio forgets it in a child
+            _restore_asyncio(loop, task)
             self._active = number
             self.live.clear()
             self.live.add(number)
@@ -95,3 +96,10 @@ class Trial:
     def _end_child(self, fault: str) -> NoReturn:
         os.write(self._pipe, fault.encode()[:FAULT_BYTES_MAX])
         os._exit(0)
+
+
+def _restore_asyncio(loop: asyncio.AbstractEventLoop | None, task: asyncio.Task[object] | None) -> None:
+    """In a child, asyncio forgets the loop, and newer Pythons also the task. Their errors would count as found."""
+    asyncio._set_running_loop(loop)
+    if loop and task and asyncio.current_task(loop) is None:
+        asyncio._enter_task(loop, task)
