@@ -128,6 +128,7 @@ def test_a_metrics_file_elsewhere_shows_a_restart_and_a_lost_folder(cluster, tmp
     labelled = tmp_path / "etcd_backup.labelled.prom"
     with service(cluster, folder, "--every=2h", elsewhere):
         wait_for_health(tmp_path, 1)
+        wait_until(labelled.exists)  # it is written second
     assert (metrics(tmp_path)["archives"], metrics(tmp_path)["period_seconds"]) == (1, 7200)
     assert f'etcd_backup_archives{{directory="{folder}"}} 1' in labelled.read_text()
 
