@@ -12,6 +12,7 @@ from tests.clients.environments import uv_folder
 from tests.clients.machine import go_etcd
 from tests.clients.test_wheels import run
 from tests.e2e.console import type_commands
+from tests.e2e.installation import PATIENT
 from tests.e2e.manual.test_other_pages import is_like, read_commands
 from tests.e2e.page_blocks import read_blocks
 from tests.harness import clean_environment, start_etcd
@@ -64,7 +65,7 @@ def test_a_member_serves_the_readme_and_the_sample_project(installer, source, tm
     assert {block.language for block in blocks} == {"console", "python"}
     with start_etcd(tmp_path, binary=programs / "etcd") as member:
         commands = [command.replace("127.0.0.1:2379", member.endpoint) for command, _ in turns]
-        environment = clean_environment({"ETCDCTL_ENDPOINTS": member.endpoint})
+        environment = clean_environment({"ETCDCTL_ENDPOINTS": member.endpoint, **PATIENT})
         answers, errors = type_commands(commands, ["bash", "-ec"], tmp_path, environment)
     for (command, shown), answer in zip(turns, answers, strict=True):
         assert is_like(answer, shown), f"{command}\n{answer}{errors}"
@@ -86,7 +87,7 @@ def test_without_the_extra_the_client_and_etcdctl_work(client_only, program, tmp
     blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/develop/python.md").read_text(), re.DOTALL)
     tools = "from etcdkit.admin import defragment, diagnose, usage"
     with EtcdServer(executable="" if program == "ours" else str(go_etcd(program) / "etcd")) as server:
-        variables = {"ETCDCTL_ENDPOINTS": server.endpoint}
+        variables = {"ETCDCTL_ENDPOINTS": server.endpoint, **PATIENT}
         run([client_only / "python", "-c", "\n".join([*blocks, tools])], tmp_path, variables)
         assert run([client_only / "etcdctl", "put", "a", "1"], tmp_path, variables) == "OK\n"
     assert (tmp_path / "backup.db").stat().st_size > 0

@@ -14,6 +14,7 @@ from etcdkit import Client, EtcdError
 from tests.harness import clean_environment
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.patient_client import remove_member
 from tests.reference import REPOSITORY
 
 
@@ -104,7 +105,7 @@ def test_a_removed_member_is_not_started_again(tmp_path):
         members = client.rpc.cluster.member_list().members
         follower = [member for member in members if member.name != leader][-1]
         with Client(running.wait_for(rf"{leader}  (\S+)")[1], timeout=PATIENCE_SECONDS) as at_leader:
-            at_leader.rpc.cluster.member_remove(follower.ID)
+            remove_member(at_leader.rpc, follower.ID)
 
         running.wait_for(rf"{follower.name} was removed from the cluster")
         running.assert_ends_without_a_trace(signal.SIGTERM)

@@ -20,6 +20,7 @@ from tests.compat.operations import generate
 from tests.compat.transcript import record
 from tests.harness import start_etcd
 from tests.harness_cluster import start_etcd_cluster
+from tests.patience import wait_until
 
 OPERATIONS = 700
 PROPOSED = {
@@ -165,4 +166,5 @@ def test_a_cluster_without_upstream_members_accepts_such_text(tmp_path):
     with start_etcd_cluster(tmp_path, 2, binaries=binaries, flags=flags, steady=True) as cluster:
         for member, name in zip(cluster.members, (b"\xfe", b"\xff"), strict=True):
             with Client(member.endpoint) as client:
-                assert client.status("Auth/RoleAdd", field(1, name)) == (0, "")
+                # A member refuses it until it has had a request from the other one, which shows its program.
+                wait_until(lambda: client.status("Auth/RoleAdd", field(1, name)) == (0, ""))  # noqa: B023

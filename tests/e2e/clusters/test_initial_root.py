@@ -198,11 +198,11 @@ def test_later_changes_of_an_operator_stay(tmp_path):
     with start_one(tmp_path, flags_for(tmp_path, "secret")) as cluster:
         (member,) = cluster.members
         cluster.password = "secret"
-        assert send_http(member.client_url, "GET", "/v2/keys", "") == 404
+        assert read_page(f"{member.client_url}/v2/keys", timeout=PATIENCE_SECONDS)[0] == 404
         assert "Role root" in cluster.ctl("user", "get", "root", "--detail")
 
         member.restart(flags=[*flags_for(tmp_path, "other"), "--enable-v2"])
-        assert member.count(OTHER_PASSWORD) == 1
+        assert wait_until(lambda: member.count(OTHER_PASSWORD)) == 1
         assert read_page(f"{member.client_url}/v2/keys", timeout=PATIENCE_SECONDS)[0] == 200
 
         with cluster.client() as client:
@@ -216,7 +216,7 @@ def test_later_changes_of_an_operator_stay(tmp_path):
         (tmp_path / "other").unlink()
         member.restart()
         assert is_open(member)
-        assert member.count(IN_USE) == 1
+    assert member.count(IN_USE) == 1  # only a stop waits for the thread that writes the log
 
 
 def test_a_cluster_that_has_served_stays_open_even_without_keys(tmp_path):
@@ -225,7 +225,8 @@ def test_a_cluster_that_has_served_stays_open_even_without_keys(tmp_path):
         cluster.members[0].restart(flags=flags)
         cluster.add_member(binary=OURS, flags=flags)
 
-        assert [(is_open(member), member.count(IN_USE)) for member in cluster.members] == [(True, 1)] * 2
+        assert [is_open(member) for member in cluster.members] == [True, True]
+    assert [member.count(IN_USE) for member in cluster.members] == [1, 1]
 
 
 def test_a_cluster_with_v2_keys_is_told_how_to_keep_them(tmp_path):
@@ -235,7 +236,7 @@ def test_a_cluster_with_v2_keys_is_told_how_to_keep_them(tmp_path):
 
         member.restart(flags=flags_for(tmp_path, "secret"))
 
-        assert member.count("turns off the v2 API, which has been used") == 1
+    assert member.count("turns off the v2 API, which has been used") == 1
 
 
 @pytest.mark.parametrize(
@@ -259,7 +260,7 @@ def test_a_restored_cluster_is_not_changed(tmp_path, has_flag, commands, stays_o
     ):
         (member,) = cluster.members
         for command in [*commands, f"snapshot save {backup}"]:
-            cluster.ctl(*command.split())
+            cluster.ctl(f"--dial-timeout={PATIENCE_SECONDS}s", *command.split())  # it limits the login
         member.stop()
         member.data_dir = tmp_path / "restored"
         identity = ["--name=m0", f"--initial-cluster={member.initial_cluster}"]
@@ -269,7 +270,8 @@ def test_a_restored_cluster_is_not_changed(tmp_path, has_flag, commands, stays_o
 
         member.restart(binary=OURS, flags=flags)
 
-        assert (is_open(member), member.count(IN_USE)) == (stays_open, stays_open)
+        assert is_open(member) == stays_open
+    assert member.count(IN_USE) == stays_open
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,10 @@ def test_one_member_under_two_names_is_no_split_brain(executable):  # noqa: F811
     with EtcdServer(executable=executable) as server:
         with Client([server.endpoint, alias(server)], timeout=PATIENCE_SECONDS) as client:
             assert examine(client, "agreement") == []
-        assert wait_until(lambda: verdict_of_etcdctl(f"{server.endpoint},{alias(server)}")).startswith("Health")
+        both = f"{server.endpoint},{alias(server)}"
+        # The dashboard waits only two seconds for a member.
+        verdict = wait_until(lambda: not (text := verdict_of_etcdctl(both)).startswith("No quorum") and text)
+        assert verdict.startswith("Health")
 
 
 def test_a_load_balancer_and_several_client_urls_under_load(tmp_path):
@@ -53,7 +56,7 @@ def test_an_advertised_zero_address_hides_no_dead_member():
         assert "Warning" not in ctl(cluster, "endpoint", "health", "--cluster", PATIENT).stderr
         assert "leads each client to its own machine" not in last.log
         restart(last, [f"--advertise-client-urls={zero}"])
-        assert "leads each client to its own machine" in last.log
+        wait_until(lambda: "leads each client to its own machine" in last.log, lambda: last.log)
         report(cluster, [], ABOUT_MEMBERS)
         at_first = replace(cluster.target, endpoints=[first.endpoint])
         one_finding = {"until": lambda found: len(found["findings"]) == 1}  # an election adds others

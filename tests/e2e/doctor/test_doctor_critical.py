@@ -32,6 +32,7 @@ from tests.e2e.slow_disk import changing_disk, set_sync_ms
 from tests.harness_cluster import STEADY_FLAG
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.patient_client import remove_member
 
 # Doctor waits this long for each member that is down. On a busy machine it is asked again.
 HASTY_SECONDS = 2
@@ -57,12 +58,16 @@ class Operator:
         with self.connect(*members, timeout=HASTY_SECONDS) as client:
             return admin.diagnose(client, skip=self.skip).findings
 
-    def ask(self, text, *members):
-        """Wait for a critical finding with this text, and return its advice. `findings` are all of that run."""
+    def ask(self, text, *members, advising=""):
+        """Wait for a critical finding with this text, and return its advice. `findings` are all of that run.
+
+        `advising` is for a text with several kinds of advice, of which a timeout may select another one.
+        """
 
         def find():
             self.findings = self.examine(*members)
-            return [each.command for each in self.findings if each.is_critical and text in each.text]
+            commands = [each.command for each in self.findings if each.is_critical and text in each.text]
+            return [command for command in commands if advising in command]
 
         return wait_until(find, lambda: self.findings)[0]
 
@@ -110,7 +115,7 @@ class Operator:
         staying = [each for each in self.members if each is not wrong]
         with self.connect(*staying) as client:
             [listed] = [each for each in client.rpc.cluster.member_list().members if each.name == wrong.name]
-            client.rpc.cluster.member_remove(listed.ID)
+            remove_member(client.rpc, listed.ID)
         self.add_again(wrong, staying)
 
     def diverge(self, member, old, new):
@@ -122,6 +127,8 @@ class Operator:
         member.start()
 
     def restore_alone(self, members, flags=lambda member: ""):
+        with self.connect(self.members[0]) as client:
+            client.get("key")  # A snapshot has only what its member has applied.
         paste(f"etcdctl --endpoints={self.members[0].endpoint} snapshot save backup.db")
         for member in members:
             member.clear()
@@ -242,8 +249,9 @@ def only_a_learner_is_left(operator):
     [voter] = operator.members
     learner = operator.start_learner()
     voter.clear()
-    says(operator.ask("No endpoint lists the members ("), "gone for good", "that are left to --endpoints, learners too")
-    advice = operator.ask("No endpoint lists the members (", voter, learner)
+    advice = operator.ask("No endpoint lists the members (", advising="correct --endpoints")
+    says(advice, "gone for good", "that are left to --endpoints, learners too")
+    advice = operator.ask("No endpoint lists the members (", voter, learner, advising="--force-new-cluster")
     says(advice, "stop the others, learners too")
     operator.force(learner, flags_in(advice))
     operator.members[:] = [learner]
@@ -388,7 +396,7 @@ STATES = {
     the_network_is_cut: {"size": 2},
     a_disk_is_too_slow: {"size": 1},
     no_login_on_a_slow_disk: {"size": 1, "root_password": "secret"},
-    a_member_has_missed_a_change_of_the_leader: {"size": 2},
+    a_member_has_missed_a_change_of_the_leader: {"size": 2, "flags": [STEADY_FLAG]},
     a_majority_is_lost_and_one_survivor_is_behind: {"size": 4},
     only_a_learner_is_left: {"size": 1},
     a_second_voter_was_added_but_not_started: {"size": 1},
