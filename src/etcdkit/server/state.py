@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 
 from etcdkit.base.log import log_info
+from etcdkit.server.bootstrap.own_version import list_superseded_versions
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.environment import Environment
 from etcdkit.server.membership.log_messages import log_downgrade, log_version, warn_of_downgrade
@@ -96,6 +97,7 @@ def _build_membership(
         on_downgrade=lambda target: log_downgrade(log, target, settings.behavior),
     )
     membership.past_learners = recovered.past_learners
+    membership.superseded_versions = list_superseded_versions(recovered, backend)
     membership.recover()
     membership.adopt_store()
     if membership.downgrade_target:

@@ -35,8 +35,7 @@ def settle_version(settings: Settings, recovered: Recovered, backend: BucketStor
     """Return the settings with a version instead of `auto`. Raise StorageError, with nothing changed."""
     version = read_cluster_version(backend) or recovered.v2store.find_value(VERSION_PATH) or ""
     target = read_downgrade(backend)
-    unapplied = recovered.entries[max(0, backend.consistent_index - recovered.snapshot.index) :]
-    for kind, value in find_versions(unapplied):
+    for kind, value in _list_unapplied_changes(recovered, backend):
         version, target = (value, target) if kind == kinds.CLUSTER_VERSION_SET else (version, value)
     is_lowered = False
     if settings.behave_as == AUTO:
@@ -57,3 +56,14 @@ def settle_version(settings: Settings, recovered: Recovered, backend: BucketStor
         backend.delete(buckets.CLUSTER, records.DOWNGRADE)
         backend.end_batch()
     return settings
+
+
+def list_superseded_versions(recovered: Recovered, backend: BucketStore) -> list[str]:
+    """Return the versions that the member will apply on its way to the state that `settle_version` has checked."""
+    earlier_changes = _list_unapplied_changes(recovered, backend)[:-1]
+    return [value for kind, value in earlier_changes if kind == kinds.CLUSTER_VERSION_SET]
+
+
+def _list_unapplied_changes(recovered: Recovered, backend: BucketStore) -> list[tuple[int, str]]:
+    unapplied = recovered.entries[max(0, backend.consistent_index - recovered.snapshot.index) :]
+    return list(find_versions(unapplied))

@@ -93,6 +93,8 @@ class ClusterMembership:
         self.on_version = on_version or _ignore_version
         self.on_downgrade = on_downgrade or _ignore_downgrade
         self.past_learners: PastLearners = {}
+        # The log of the start has these versions, and later changes. The store lacks them, but they are replayed, too.
+        self.superseded_versions: list[str] = []
         self._learners_max = learners_max
         self._v2store = v2store
         self._backend = backend
@@ -279,7 +281,10 @@ class ClusterMembership:
         previous, self.version = self.version, version
         self.on_version(previous, version)
         if mirror:
-            self._check_local_version()
+            if version in self.superseded_versions:
+                self.superseded_versions.remove(version)
+            else:
+                self._check_local_version()
             self._backend.put(buckets.CLUSTER, records.CLUSTER_VERSION, version.encode())
             self._write_storage_version()
         self._v2store.set(VERSION_PATH, version)
@@ -341,6 +346,7 @@ class ClusterMembership:
     def restore(self) -> None:
         """Take the state of a leader's snapshot. Raise StorageError if this member is too old for it."""
         self.has_changed_version = False
+        self.superseded_versions.clear()
         self.recover()
         self._check_local_version()
         self.adopt_store()

@@ -96,6 +96,23 @@ def test_a_downgrade_holds_if_the_member_died_before_its_snapshot(tmp_path):
     assert export_data_dir(DataDir(tmp_path / "data"), tmp_path / "later").needed.name == "3.5"
 
 
+@pytest.mark.parametrize("behave_as", ["auto", "3.6"])
+def test_a_downgrade_holds_if_the_store_lacks_even_the_higher_version(tmp_path, behave_as):
+    """A new member can apply both versions before its store has saved either."""
+    start(tmp_path, behave_as="3.7")
+    start(tmp_path, lower_to("3.6"))
+    for path in [*snap_files(tmp_path), tmp_path / "data/member/snap/db"]:
+        path.unlink()
+
+    async def rise_again(server):
+        assert (server.settings.behave_as, server.membership.version) == ("3.6", "3.6.0")
+        server.membership.set_downgrade("", mirror=True)
+        with pytest.raises(StorageError, match=r"determined-cluster-version: 3\.7"):
+            server.membership.set_version("3.7.0", mirror=True)
+
+    start(tmp_path, rise_again, behave_as=behave_as)
+
+
 def test_the_version_in_the_log_counts_before_that_of_the_store(tmp_path):
     start(tmp_path, behave_as="3.7")
     (tmp_path / "data/member/snap/db").unlink()
