@@ -35,6 +35,7 @@ from etcdkit.storage.wal.segment import Segment
 from tests.sim import scripts
 from tests.sim.failover_bugs import FAILOVER_BUGS
 from tests.sim.planting import Bug, Patch, changes_leaders, changes_members, has_ambush
+from tests.sim.progress_bugs import PROGRESS_BUGS
 from tests.sim.repair_bugs import REPAIR_BUGS
 from tests.sim.server_bugs import SERVER_BUGS
 from tests.sim.store_bugs import STORE_BUGS
@@ -291,4 +292,5 @@ BUGS: dict[str, Bug] = {
     **STORE_BUGS,
     **FAILOVER_BUGS,
     **REPAIR_BUGS,
+    **PROGRESS_BUGS,
 }

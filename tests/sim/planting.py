@@ -52,6 +52,7 @@ class Bug:
     patch: Patch | None = None
     needs: Callable[[Settings], object] = lambda settings: True
     script: Callable[[ScriptedRun], None] | None = None
+    fault: str = ""  # a part of the report, if one certain rule must find it
 
     def list_seeds(self, count_max: int) -> Iterator[int]:
         suited = (seed for seed in count() if self.script or self._suits(Run(seed).settings))

@@ -28,6 +28,7 @@ def test_a_planted_bug_is_found(name, hunter):
     answer = next((line for line in hunter.stdout if line.startswith(f"{name}: ")), "the hunter has ended")
 
     assert answer.startswith(f"{name}: seed ")
+    assert BUGS[name].fault in answer.removeprefix(name)
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,5 @@
 """Planted bugs that lose no data, and only slow a healthy cluster down. Each is found by its own rule."""
 
-import pytest
-
 from etcdkit.raft import election
 from etcdkit.server.consensus.election_clock import ElectionClock
 from etcdkit.server.consensus.held_proposals import HeldProposals
@@ -12,7 +10,7 @@ from etcdkit.server.requests.read_index import ReadQueue
 from etcdkit.sim.requests import LeaseGrant, Range, Renew
 from etcdkit.state.lease.lessor import Lessor
 from tests.sim.planting import Bug, Patch
-from tests.sim.scripted import ScriptedRun, script
+from tests.sim.scripted import script
 
 
 @script(pre_vote=True, check_quorum=True, has_short_timeouts=True, lease_checkpoints=True, checkpoint_seconds=0.3)
@@ -40,22 +38,21 @@ def do_nothing(*arguments, **options):
     return []
 
 
-BUGS = {
-    "has not counted": Patch(ElectionClock, "tick", lambda self, has_leader, has_voted: not has_leader),
-    "refuses a vote": Patch(election, "_may_vote_for", lambda raft, message: message.from_ == 1),
-    "does not propose request": Patch(InflightProposals, "take_lost", do_nothing),
-    "does not propose the proposal of another member": Patch(HeldProposals, "add", do_nothing),
-    "has let a read wait": Patch(ReadQueue, "take_expired", do_nothing),
-    "has made no checkpoint": Patch(Lessor, "due_checkpoints", do_nothing),
-    "wait for the former leader": Patch(LeaseForwarding, "interrupt", do_nothing),
-    "has given its transport": Patch(Peers, "sync", do_nothing),
+def plant(owner, name, fault, wrong=do_nothing):
+    return Bug(patch=Patch(owner, name, wrong), script=leaders_change, fault=fault)
+
+
+PROGRESS_BUGS = {
+    "the election clock stands while there is a leader": plant(
+        ElectionClock, "tick", "has not counted", lambda self, has_leader, has_voted: not has_leader
+    ),
+    "only one candidate gets votes": plant(
+        election, "_may_vote_for", "refuses a vote", lambda raft, message: message.from_ == 1
+    ),
+    "a lost proposal is never retried": plant(InflightProposals, "take_lost", "does not propose request"),
+    "a held proposal is dropped": plant(HeldProposals, "add", "does not propose the proposal of another member"),
+    "a read never times out": plant(ReadQueue, "take_expired", "has let a read wait"),
+    "no checkpoint is ever due": plant(Lessor, "due_checkpoints", "has made no checkpoint"),
+    "a lease request is not interrupted": plant(LeaseForwarding, "interrupt", "wait for the former leader"),
+    "the transport keeps old URLs": plant(Peers, "sync", "has given its transport"),
 }
-
-
-def test_the_script_has_no_fault():
-    assert ScriptedRun(leaders_change, seed=0).find_fault() == ""
-
-
-@pytest.mark.parametrize("fault", BUGS)
-def test_a_rule_of_progress_finds_its_bug(fault):
-    assert fault in Bug(patch=BUGS[fault], script=leaders_change).hunt()
