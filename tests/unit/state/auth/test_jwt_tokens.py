@@ -9,6 +9,7 @@ import pytest
 
 from etcdkit.base.log import silent_logger
 from etcdkit.state.auth.jwt_tokens import VERIFIED_MAX, JwtTokens
+from tests.unit.state.auth.jwt_secrets import make_key
 
 SECRET = b"a secret of some length, so that nobody can guess it and nobody complains about it"
 NOW = 4_000_000_000.0
@@ -27,7 +28,8 @@ class World:
         )
 
     def accepts(self, claims: dict[str, Any], *, key: Any = SECRET, algorithm: str = "HS256") -> bool:
-        return self.tokens.find(jwt.encode(claims, key, algorithm=algorithm).encode(), 1) is not None
+        token = jwt.encode(claims, None if key is None else make_key(key, algorithm), algorithm=algorithm)
+        return self.tokens.find(token.encode(), 1) is not None
 
 
 CLAIMS: dict[str, Any] = {"username": "u", "revision": 5, "exp": int(NOW) + 60}
@@ -37,7 +39,8 @@ def test_claims_are_those_of_etcd() -> None:
     world = World()
     token = world.tokens.assign(b"u", 5, b"", 1)
 
-    assert jwt.decode(token, SECRET, algorithms=["HS256"]) == {"username": "u", "revision": 5, "exp": int(NOW) + 60}
+    claims = jwt.decode(token, make_key(SECRET), algorithms=["HS256"])
+    assert claims == {"username": "u", "revision": 5, "exp": int(NOW) + 60}
     assert (world.tokens.make_prefix(), world.tokens.pending_index(token)) == (b"", 0)
 
 

@@ -18,6 +18,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.state.auth.jwt_tokens import JwtTokens, VerifyOnly
 from etcdkit.state.auth.token_options import TokenOptionsError, make_tokens
 from etcdkit.state.auth.tokens import NoTokens, SimpleTokens, Tokens
+from tests.unit.state.auth.jwt_secrets import make_key
 
 INVALID = "auth: invalid auth options"
 NO_PEM = "Invalid Key: Key must be a PEM encoded PKCS1 or PKCS8 key"
@@ -179,7 +180,7 @@ def test_a_token_of_an_issuer_whose_clock_is_ahead(tmp_path, behavior, is_taken)
     tokens = make_tokens(text, ttl_seconds=9, clock=float, log=silent_logger(), checks_issue_time=checks)
 
     def find(**times):
-        return tokens.find(jwt.encode({"username": "u", "revision": 5, **times}, secret).encode(), 5)
+        return tokens.find(jwt.encode({"username": "u", "revision": 5, **times}, make_key(secret)).encode(), 5)
 
     assert (find(iat=soon) is not None) == is_taken
     assert find(nbf=soon) is None
