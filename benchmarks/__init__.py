@@ -15,7 +15,7 @@ Scenarios, which `catalogue` lists:
     fleet       2,000 clients of clientv3 through restarts, and the cost of a forwarded keep-alive
     watches     one put, and a thousand watchers
     stores      memory use, and the start with a large store
-    full_size   routine work on the store of a Kubernetes cluster, at four scales
+    full_size   routine work on the store of a Kubernetes cluster, at six scales
     large       maintenance of millions of small keys
     pauses      the longest pause of the event loop with such a store
     growth      the cost of a small request when the state is ten times as large

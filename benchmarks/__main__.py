@@ -101,7 +101,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         "--only",
         default="",
         metavar="NAME,...",
-        help="these rows; `put` means all that begin put-. The Kubernetes stores are small, medium, full and 8gb; "
+        help="these rows; `put` means all that begin put-. "
+        "The Kubernetes stores are small, medium, full, 8gb, 16gb and 10m; "
         f"full-STEP is one of {', '.join(step.name for step in STEPS)}",
     )
     parser.add_argument("--server", choices=SERVERS, help="measure only this one")

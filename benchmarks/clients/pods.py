@@ -71,7 +71,7 @@ async def send_updates(job: PodJob, session: Session, tally: Tally) -> None:
     begin = time.monotonic()
     while not (tally.sent and told_to_end.done()):
         key = pod_key(rng.randrange(job.pods))
-        Update(session, messages.update(key, make_value(key, rng)), tally)
+        Update(session, messages.update(key, make_value(key, rng, job.pod_bytes)), tally)
         session.flush()
         await asyncio.sleep(begin + tally.sent / job.per_second - time.monotonic())
     while not tally.is_complete:

@@ -114,6 +114,7 @@ class PodJob:
 
     address: str
     pods: int
+    pod_bytes: tuple[int, int]
     per_second: int
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks import messages
-from benchmarks.full_size.objects import PODS, PODS_END
+from benchmarks.full_size.objects import PODS, PODS_END, Scale
 from benchmarks.member import Contender, member_command
 from benchmarks.process import BenchError, end_process, start_process
 from etcdkit.base.errors import EtcdError
@@ -18,11 +18,11 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.testing.ports import free_port
 from etcdkit.transport.grpc.blocking import BlockingChannel
 
-# No step takes longer, not even at 8 GB.
-STEP_SECONDS_MAX: Final = 900.0
+# No step takes longer, not even at 16 GB.
+STEP_SECONDS_MAX: Final = 3600.0
 POLL_SECONDS: Final = 0.02
 # The largest store, and the updates of a whole round.
-QUOTA_BYTES: Final = 16 << 30
+QUOTA_BYTES: Final = 32 << 30
 
 
 class Node:
@@ -78,11 +78,12 @@ class Node:
 class Deployment:
     """What the steps work on."""
 
-    def __init__(self, contender: Contender, folder: Path, pods: int) -> None:
+    def __init__(self, contender: Contender, folder: Path, scale: Scale) -> None:
         peer_ports = {"leader": free_port()}
         self.leader = Node(contender, folder / "leader", peer_ports)
         self.learner = Node(contender, folder / "learner", peer_ports | {"learner": free_port()})
-        self.pods = pods
+        self.scale = scale
+        self.pods = scale.pods
         self.past_revision = 0  # the last one before the loader's recent writes
 
     def is_learner_current(self) -> bool:

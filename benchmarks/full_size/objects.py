@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 import time
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -17,9 +17,13 @@ from etcdkit.transport.grpc.client_call import failure
 
 PODS: Final = b"/registry/pods/"
 PODS_END: Final = b"/registry/pods0"
-POD_BYTES_MIN: Final = 3_000
-POD_BYTES_MAX: Final = 9_000
+# The smallest and the largest.
+POD_BYTES: Final = (3_000, 9_000)
 EVENT_BYTES: Final = 600
+# Besides its value: the key, revisions and a checksum.
+RECORD_BYTES: Final = 120
+PAGE_FILL: Final = 0.75
+PROGRESS_SECONDS: Final = 20.0
 PODS_PER_NAMESPACE: Final = 100
 PUTS_PER_TXN: Final = 20
 CALLS_IN_FLIGHT: Final = 64
@@ -34,11 +38,20 @@ _NOISE: Final = random.Random(1).randbytes(1 << 20)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scale:
-    """The size of a cluster. It has two events for each pod, and a third of the pods are written twice."""
+    """The size of a cluster. A third of the pods are written twice."""
 
     name: str
     pods: int
     updates_per_second: int
+    pod_bytes: tuple[int, int] = POD_BYTES
+    events_per_pod: int = 2
+
+    @property
+    def store_bytes(self) -> int:
+        """About the size of the store after the load."""
+        pod_record_bytes = sum(self.pod_bytes) // 2 + RECORD_BYTES
+        value_bytes = pod_record_bytes * 4 / 3 + self.events_per_pod * (EVENT_BYTES + RECORD_BYTES)
+        return int(self.pods * value_bytes / PAGE_FILL)
 
 
 FULL: Final = Scale(name="full", pods=150_000, updates_per_second=300)
@@ -48,18 +61,23 @@ SCALES: Final = (
     FULL,
     Scale(name="8gb", pods=630_000, updates_per_second=300),
 )
+# A round takes about an hour for each server.
+LARGEST_SCALES: Final = (
+    Scale(name="16gb", pods=1_260_000, updates_per_second=300),
+    Scale(name="10m", pods=10_000_000, updates_per_second=300, pod_bytes=(50, 150), events_per_pod=0),
+)
 
 
 def pod_key(number: int) -> bytes:
-    return PODS + b"namespace-%04d/deployment-7d9f8b6c5d-%06d" % (number // PODS_PER_NAMESPACE, number)
+    return PODS + b"namespace-%06d/deployment-7d9f8b-%08d" % (number // PODS_PER_NAMESPACE, number)
 
 
 def event_key(number: int) -> bytes:
     return b"/registry/events/%s.%016x" % (pod_key(number // 2).removeprefix(PODS), number)
 
 
-def make_value(key: bytes, rng: random.Random) -> bytes:
-    size = rng.randint(POD_BYTES_MIN, POD_BYTES_MAX) if key.startswith(PODS) else EVENT_BYTES
+def make_value(key: bytes, rng: random.Random, pod_bytes: Sequence[int]) -> bytes:
+    size = rng.randint(*pod_bytes) if key.startswith(PODS) else EVENT_BYTES
     start = rng.randrange(len(_NOISE) - size)
     return _NOISE[start : start + size]
 
@@ -69,29 +87,33 @@ def count_recent(pods: int) -> int:
     return min(pods, FULL.pods) // 15
 
 
-def load(channel: BlockingChannel, pods: int) -> int:
+def load(channel: BlockingChannel, scale: Scale) -> int:
     """Fill an empty store in random order. Return the last revision before the recent writes."""
-    rng = random.Random(2)
+    rng, pods = random.Random(2), scale.pods
     keys = [pod_key(number) for number in range(pods)]
     again = rng.sample(keys, pods // 3)
     recent = again[: count_recent(pods)]
     keys += again[len(recent) :]
-    keys += [event_key(number) for number in range(2 * pods)]
+    keys += [event_key(number) for number in range(scale.events_per_pod * pods)]
     rng.shuffle(keys)
     heartbeats = [b"/registry/leases/kube-node-lease/node"] * (SINGLE_WRITES - len(recent))
-    revision = 1 + send_transactions(channel, _transactions(keys, PUTS_PER_TXN, rng))
-    revision += send_transactions(channel, _transactions(heartbeats, 1, rng))
-    send_transactions(channel, _transactions(recent, 1, rng))
+    revision = 1 + send_transactions(channel, _transactions(keys, PUTS_PER_TXN, rng, scale))
+    revision += send_transactions(channel, _transactions(heartbeats, 1, rng, scale))
+    send_transactions(channel, _transactions(recent, 1, rng, scale))
     return revision
 
 
-def _transactions(keys: list[bytes], puts: int, rng: random.Random) -> Iterator[bytes]:
+def _transactions(keys: list[bytes], puts: int, rng: random.Random, scale: Scale) -> Iterator[bytes]:
+    told_at = time.monotonic()
     for at in range(0, len(keys), puts):
+        if time.monotonic() > told_at + PROGRESS_SECONDS:
+            told_at = time.monotonic()
+            print(f"    written: {at:,} of {len(keys):,} values", flush=True)
         request = rpc_pb2.TxnRequest()
         for key in dict.fromkeys(keys[at : at + puts]):  # a transaction may put a key only once
             put = request.success.add().request_put
             put.key = key
-            put.value = make_value(key, rng)
+            put.value = make_value(key, rng, scale.pod_bytes)
         yield request.SerializeToString()
 
 

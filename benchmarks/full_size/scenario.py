@@ -6,10 +6,12 @@ A round takes minutes, so a step that fails costs only its own row.
 from __future__ import annotations
 
 import dataclasses
+import shutil
 import time
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Final
 
 from benchmarks.clients.protocol import PodJob, ready_client
@@ -25,6 +27,8 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 
 LONGEST_UPDATE_TARGET: Final = 0.07
 REPAIR_TARGET: Final = 1.2
+# The leader's store, the new member's, and the snapshot that replaces it.
+STORES_ON_DISK: Final = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,21 +71,22 @@ class KubernetesStore:
         """Return the scenario with only the steps that the wanted rows need."""
         if is_wanted(self._longest_update):
             return self
-        needed = [step for step in STEPS if is_wanted(self.row_of(step))]
+        needed = [step for step in self.steps if is_wanted(self.row_of(step))]
         if is_wanted(self._repair_ratio):
             needed += [JOIN, REPAIR]
         if PACKED in needed:
             needed += PROCEDURE
-        return dataclasses.replace(self, steps=tuple(step for step in STEPS if step in needed))
+        return dataclasses.replace(self, steps=tuple(step for step in self.steps if step in needed))
 
     def measure(self, bench: Workbench, contender: Contender) -> dict[str, Sample]:
-        pods = bench.count(self.scale.pods)
+        scale = dataclasses.replace(self.scale, pods=bench.count(self.scale.pods))
+        _check_free_disk(bench.folder, scale)
         steps = [step for step in self.steps if step is not REPAIR or contender is Contender.OURS]
-        with bench.fresh_folder() as folder, closing(Deployment(contender, folder, pods)) as deployment:
+        with bench.fresh_folder() as folder, closing(Deployment(contender, folder, scale)) as deployment:
             begin = time.monotonic()
             deployment.leader.start(lambda: deployment.leader.status().leader)
             with BlockingChannel(deployment.leader.address) as channel:
-                deployment.past_revision = load(channel, pods)
+                deployment.past_revision = load(channel, scale)
             deployment.leader.stop()
             restart(deployment)  # frees the loader's memory, and removes its surplus of WAL files
             print(f"    {contender.value}: loaded in {time.monotonic() - begin:.1f} s", flush=True)
@@ -111,12 +116,24 @@ class KubernetesStore:
         if step in UNPAGED[1:]:  # its peak must not be what the list before it has left
             deployment.leader.stop()
             restart(deployment)
-        job = PodJob(address=deployment.leader.address, pods=deployment.pods, per_second=self.scale.updates_per_second)
+        scale = deployment.scale
+        job = PodJob(
+            address=deployment.leader.address,
+            pods=scale.pods,
+            pod_bytes=scale.pod_bytes,
+            per_second=scale.updates_per_second,
+        )
         with ready_client("pods", job) as updater:
             updater.begin()
             sample = _measure_usage(deployment, step)
             updates = updater.end()
         return dataclasses.replace(sample, failed=updates.failed, longest_ms=max(updates.times) * 1000)
+
+
+def _check_free_disk(folder: Path, scale: Scale) -> None:
+    needed, free = STORES_ON_DISK * scale.store_bytes, shutil.disk_usage(folder).free
+    if free < needed:
+        raise BenchError(f"{scale.name} needs {needed / 1e9:,.0f} GB, and {folder} has {free / 1e9:,.0f}; see --dir")
 
 
 def _measure_usage(deployment: Deployment, step: Step) -> Sample:

@@ -17,7 +17,7 @@ from typing import Final
 
 from benchmarks import messages
 from benchmarks.full_size.deployment import STEP_SECONDS_MAX, Deployment
-from benchmarks.full_size.objects import FULL, POD_BYTES_MIN, PODS, PODS_END, count_recent, pod_key
+from benchmarks.full_size.objects import FULL, PODS, PODS_END, Scale, count_recent, pod_key
 from benchmarks.full_size.usage import MIB
 from benchmarks.process import BenchError
 from benchmarks.scenario import check_equal
@@ -89,7 +89,7 @@ def list_as_json(deployment: Deployment) -> float:
             response = connection.getresponse()
             check_equal("status of a JSON list", expected=200, found=response.status)
             size = sum(len(part) for part in iter(partial(response.read, MIB), b""))
-        _check_size("a JSON list", size, pods)
+        _check_size("a JSON list", size, pods, deployment.scale)
 
     begin = time.monotonic()
     with ThreadPoolExecutor(GATEWAY_LISTS) as pool:
@@ -123,7 +123,7 @@ def read_snapshot(deployment: Deployment) -> float:
         size = 0
         while (part := stream.read(STEP_SECONDS_MAX)) is not None:
             size += len(part)
-    _check_size("the snapshot", size, deployment.pods)
+    _check_size("the snapshot", size, deployment.pods, deployment.scale)
     return time.monotonic() - begin
 
 
@@ -162,8 +162,8 @@ def repair(deployment: Deployment) -> float:
     return seconds
 
 
-def _check_size(what: str, size: int, pods: int) -> None:
-    if size < pods * POD_BYTES_MIN:
+def _check_size(what: str, size: int, pods: int, scale: Scale) -> None:
+    if size < pods * min(scale.pod_bytes):
         raise BenchError(f"{what} has only {size} bytes for {pods} pods")
 
 
@@ -179,20 +179,24 @@ UNPAGED: Final = (
     Step("gateway", "four JSON lists at a time", list_as_json, None),
     Step("list-all", "list without pages", list_pods, 0.6),
 )
+RESTART_COLD: Final = Step("restart-cold", "restart with a cold page cache", restart_cold, 1.0, is_start=True)
+LARGE_PAGES: Final = Step("list-10000", "list in pages of 10,000", partial(list_pods, page=10_000), 0.4)
+SNAPSHOT: Final = Step("snapshot", "snapshot", read_snapshot, 1.0)
 # A process keeps freed memory for a while, so the largest responses come last.
 STEPS: Final = (
     Step("restart-warm", "restart", restart, 1.0, is_start=True),
-    Step("restart-cold", "restart with a cold page cache", restart_cold, 1.0, is_start=True),
+    RESTART_COLD,
     REST,
     Step("keys", "keys-only list", partial(list_pods, keys_only=True), 0.8),
     Step("list-500", "list in pages of 500", partial(list_pods, page=500), 0.3),
-    Step("list-10000", "list in pages of 10,000", partial(list_pods, page=10_000), 0.4),
+    LARGE_PAGES,
     Step("watch", "watch from the past", watch_past, 1.0),
     Step("hash", "hash", partial(time_call, path=messages.HASH_KV_PATH), 1.0),
-    Step("snapshot", "snapshot", read_snapshot, 1.0),
+    SNAPSHOT,
     *PROCEDURE,
     PACKED,
     JOIN,
     REPAIR,
     *UNPAGED,
 )
+LARGEST_STEPS: Final = (RESTART_COLD, REST, LARGE_PAGES, SNAPSHOT, *PROCEDURE, JOIN, REPAIR)

@@ -18,6 +18,7 @@ STEP_HEADINGS: Final = (
     "ours/etcd",
     "failed updates",
     "longest update, ms",
+    "CPU, s",
     "peak memory, MiB",
     "peak disk, MiB",
 )
@@ -35,9 +36,15 @@ def _step_cells(result: Result) -> list[str]:
         "FAILED" if result.failure else format_figure(result.ratio),
         " / ".join(_highest([result.failed(one)]) for one in BOTH),
         " / ".join(_highest(sample.longest_ms for sample in side) for side in sides),
+        " / ".join(_cpu_seconds(result, one) for one in BOTH),
         " / ".join(_highest(sample.anonymous_mib for sample in side) for side in sides),
         " / ".join(_highest(sample.disk_mib for sample in side) for side in sides),
     ]
+
+
+def _cpu_seconds(result: Result, contender: Contender) -> str:
+    microseconds = result.median_cpu_us(contender)
+    return NOTHING if microseconds is None else format_figure(microseconds / 1e6)
 
 
 def _highest(values: Iterable[float | None]) -> str:

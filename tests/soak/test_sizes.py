@@ -34,7 +34,9 @@ def read_row(name):
 
 @contextmanager
 def updating(member, scale):
-    job = PodJob(address=member.endpoint, pods=scale.pods, per_second=scale.updates_per_second)
+    job = PodJob(
+        address=member.endpoint, pods=scale.pods, pod_bytes=scale.pod_bytes, per_second=scale.updates_per_second
+    )
     with ready_client("pods", job) as updater:
         updater.begin()
         yield
@@ -86,7 +88,7 @@ def test_a_size_of_the_manual_is_enough(scale, tmp_path):
         ) as cluster,
     ):
         with BlockingChannel(cluster.leader().endpoint) as channel:
-            load(channel, pods)
+            load(channel, scale)
         leader = cluster.leader()
         follower = next(member for member in cluster.members if member is not leader)
 

@@ -7,7 +7,7 @@ import sys
 from types import SimpleNamespace
 
 from benchmarks.full_size import tables
-from benchmarks.full_size.objects import Scale
+from benchmarks.full_size.objects import LARGEST_SCALES, Scale, pod_key
 from benchmarks.full_size.scenario import KubernetesStore
 from benchmarks.full_size.steps import REST, Step
 from benchmarks.full_size.usage import Usage
@@ -42,6 +42,20 @@ def test_a_failed_step_costs_one_row_and_refused_updates_are_counted(tmp_path):
 
     assert "database space exceeded" in filled.failure and filled.median(Contender.OURS) is None
     assert at_rest.failure is None and at_rest.failed(Contender.OURS) > 0
+
+
+def test_a_store_that_cannot_fit_is_not_loaded(tmp_path):
+    store = KubernetesStore(scale=Scale(name="huge", pods=10**12, updates_per_second=1), steps=(REST,))
+
+    run = run_all(Workbench(tmp_path), [store], 1, Contender.OURS)
+
+    assert run.results[0].failure.startswith("huge needs ") and not list(tmp_path.iterdir())
+
+
+def test_keys_sort_by_their_numbers_at_the_largest_scales():
+    keys = [pod_key(number) for number in sorted([0, 99, 100, 999_999, *(scale.pods for scale in LARGEST_SCALES)])]
+
+    assert keys == sorted(keys)
 
 
 def test_usage_includes_children_and_deleted_files(tmp_path):
