@@ -38,7 +38,8 @@ NICENESS: Final = 5
 # Small enough to stay in the processor's cache until it is hashed and written.
 WRITE_BUFFER_BYTES: Final = 128 * 1024
 CHUNK_RECORDS: Final = 250
-# A reader that has not taken the stream after this time is slow.
+# A reader is slow if the export has waited so much longer than it has worked. The total time says nothing: a large
+# store takes minutes with any reader, and to spool it would only write as much again.
 STREAM_SECONDS_MAX: Final = 20.0
 # How often the disk is checked while the reader takes nothing.
 POLL_MILLISECONDS: Final = 100
@@ -56,7 +57,8 @@ class _HashedStream(io.RawIOBase):
         self._remaining_bytes = size
         self._spool: IO[bytes] | None = None
         self._spool_bytes = self._spool_offset = 0  # its full size, and how much of it the reader has
-        self._deadline = time.monotonic() + STREAM_SECONDS_MAX
+        self._lag_seconds = 0.0  # Waiting adds to it, and working takes from it. Invariant: >= 0.
+        self._working_since = time.monotonic()
         self._poll = select.poll()
         self._poll.register(descriptor, select.POLLOUT)
         os.set_blocking(descriptor, False)
@@ -89,11 +91,17 @@ class _HashedStream(io.RawIOBase):
         """Check the disk, and wait for the stream to take data. Raise OSError if the member needs the space back."""
         held_bytes = self._version.file_bytes() - self._first_bytes + self._spool_bytes
         check_snapshot(self._folder, held_bytes=held_bytes)
-        if self._spool is None and time.monotonic() >= self._deadline:
-            self._deadline += STREAM_SECONDS_MAX
+        if self._spool is None and self._lag_seconds >= STREAM_SECONDS_MAX:
+            self._lag_seconds = 0.0
             with suppress(OSError):
                 self._open_spool()
-        return bool(self._poll.poll(milliseconds))
+        waiting_since = time.monotonic()
+        is_writable = bool(self._poll.poll(milliseconds))
+        now = time.monotonic()
+        worked_seconds, waited_seconds = waiting_since - self._working_since, now - waiting_since
+        self._lag_seconds = max(0.0, self._lag_seconds - worked_seconds) + waited_seconds
+        self._working_since = now
+        return is_writable
 
     def _open_spool(self) -> None:
         check_spool(self._folder, size_bytes=self._remaining_bytes)

@@ -10,6 +10,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
+from types import SimpleNamespace
 
 import pytest
 
@@ -46,6 +47,34 @@ def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path, monkeypatch, is_na
         exported.result()
     os.close(far)
     backend.close()
+
+
+@pytest.mark.parametrize(
+    ("waits", "is_spooled"),
+    [([0] * 100, False), ([0.9] * 100, False), ([15] + [0] * 20, False), ([3] * 100, True), ([0] * 50 + [21], True)],
+    ids=["fast", "nearly as fast", "one short stall", "slow", "a late stall"],
+)
+def test_a_long_export_is_spooled_only_if_its_reader_holds_it_up(tmp_path, monkeypatch, waits, is_spooled):
+    """The export works for a second before each wait, as on a large store or a slow disk."""
+    now = 0.0
+
+    def wait(milliseconds):
+        nonlocal now
+        now += wait_seconds
+        return [(0, select.POLLOUT)]
+
+    monkeypatch.setattr(export, "time", SimpleNamespace(monotonic=lambda: now))
+    with closing(Backend.open(tmp_path)) as backend, (tmp_path / "stream").open("wb") as file:
+        stream = export._HashedStream(file.fileno(), backend.version, len(waits) + 1)
+        stream._poll = SimpleNamespace(poll=wait)
+        for wait_seconds in [*waits, 0]:  # noqa: B007 - `wait` reads it
+            now += 1
+            stream.write(b"x")
+        stream.finish()
+
+    content = b"x" * (len(waits) + 1)
+    assert (stream._spool is not None) == is_spooled
+    assert (tmp_path / "stream").read_bytes() == content + hashlib.sha256(content).digest()
 
 
 def start_slow_export(backend, monkeypatch):
