@@ -27,7 +27,7 @@ class Environment:
     stopwatch: Callable[[], float]  # seconds, for short durations
     random: random.Random
     disk: DiskJobs  # runs blocking jobs, one after the other
-    snapshot_disk: DiskJobs  # the same for this member's own `.snap` files, whose syncs must not delay the WAL
+    snapshot_disk: DiskJobs  # the same for own `.snap` files and the purge, which must not delay the WAL
     connect: Callable[[Receiver], PeerNetwork]  # makes the connections to the other members
     fetch: PeerFetch  # sends an HTTP request to another member's peer port
     log: logging.Logger

@@ -99,7 +99,7 @@ class MemberOnDisk(Server):
     async def start_without_timers(self, listener: ApiListener | None = None) -> None:
         self._periodic.stop()
         await self.start(listener or ApiListener())
-        await until(lambda: self.disk.is_idle)  # the first removal of old files is over
+        await until(lambda: self.environment.snapshot_disk.is_idle)  # the first removal of old files is over
 
     async def elect(self) -> None:
         """Let the member lead, and apply the first entry of its term."""

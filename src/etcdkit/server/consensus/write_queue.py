@@ -21,6 +21,7 @@ from typing import Final, Protocol
 from etcdkit.base.log import Duration, log_warn
 from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.server.consensus.disk_thread import DiskJobs
+from etcdkit.server.consensus.disk_waits import DiskWaits
 from etcdkit.server.consensus.effects import Write
 from etcdkit.server.consensus.inline_sync import InlineSync
 from etcdkit.server.consensus.raft_node import RaftNode
@@ -101,6 +102,7 @@ class WriteQueue:
         self._unsynced: WalBatch | None = None
         self._unsynced_seconds = 0.0  # how long its write blocked the loop
         self._sync_here = InlineSync()
+        self._waits = DiskWaits(log, stopwatch)
         self.inline_seconds = 0.0  # how long the loop has waited for the disk, in all
         self.written_count, self.written_seconds = 0, 0.0  # inline writes and jobs, and their time on the disk
         self.is_writing = False  # the disk thread has a write, or a snapshot is being installed
@@ -140,7 +142,7 @@ class WriteQueue:
 
     def _submit(self, writes: list[Write], batches: list[WalBatch]) -> None:
         self.is_writing = True
-        job = WriteJob(self._wal, batches, self._stopwatch)
+        job = WriteJob(self._wal, batches, self._stopwatch, is_queued=not self._disk.is_idle)
         self._disk.submit(job.run, lambda error: self._finish(writes, job, error))
 
     def finished(self) -> None:
@@ -202,24 +204,35 @@ class WriteQueue:
         self.is_writing = False
         self._note_written(job.sync_seconds)
         self._sync_here.note_thread(job.total_seconds(), job.sync_seconds)
+        self._waits.note(job.queued_seconds, job.sync_seconds, job.has_cut)
         self._on_written(writes, error)
 
 
 class WriteJob:
     """Batches for the disk thread, and how long it takes to write them."""
 
-    def __init__(self, wal: WriteAheadLog, batches: list[WalBatch], stopwatch: Callable[[], float]) -> None:
+    def __init__(
+        self, wal: WriteAheadLog, batches: list[WalBatch], stopwatch: Callable[[], float], *, is_queued: bool = False
+    ) -> None:
+        """`is_queued`: the thread has other jobs. Without them, a late begin is a wait for a core."""
         self._wal = wal
         self._batches = batches
         self._stopwatch = stopwatch
         self._submitted = stopwatch()
+        self._is_queued = is_queued
+        self.has_cut = False
+        self.queued_seconds = 0.0
         self.sync_seconds = 0.0
 
     def run(self) -> None:
         """Write the batches. Runs on the disk thread."""
         began = self._stopwatch()
+        if self._is_queued:
+            self.queued_seconds = began - self._submitted
         for batch in self._batches:
             self._wal.persist(batch)
+            if batch.cut is not None:
+                self.has_cut = True
         self.sync_seconds = self._stopwatch() - began
 
     def total_seconds(self) -> float:

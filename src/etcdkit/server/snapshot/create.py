@@ -7,7 +7,8 @@ This order is safe if the member crashes. After a WAL record without its file, t
 backend older than the snapshot, the entries between them would be lost. A file without its WAL record is ignored.
 
 The file is saved on a thread of its own. On that of the WAL, its syncs would make a slow disk look frozen. So the log
-goes on between the file and its record: a leader's snapshot may arrive, and old files may be purged.
+goes on between the file and its record: a leader's snapshot may arrive, and old files may be purged. The purge runs on
+that thread, too: to remove a WAL segment takes tens of milliseconds, and no write may wait for that.
 
 An upgrade or a downgrade of the cluster is followed by a snapshot: after a downgrade, Go's etcd stops if it replays the
 higher version. The log in memory is cut, too: a new member stops if it is sent that version, and Go's 3.6 if it is sent
@@ -220,7 +221,7 @@ class SnapshotCreator:
             if self._max_snapshots:
                 self._snapshotter.purge(self._max_snapshots, recorded_index=recorded_index)
 
-        self._disk.submit(remove, self._after_purge)
+        self._snapshot_disk.submit(remove, self._after_purge)
 
     def _after_purge(self, error: BaseException | None) -> None:
         if isinstance(error, StorageError):  # for example no free file descriptor: tried again later

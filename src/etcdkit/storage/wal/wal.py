@@ -13,8 +13,9 @@ Rules
     directory synced. So is the first one: a directory without segments is no log.
   * The segment that holds the oldest needed entry and all later ones are locked; `purge` removes only unlocked ones.
 
-Threads: the `encode` methods belong to the loop's thread; `persist`, `write`, `sync`, `release_lock_to`, `purge` and
-`close` to the disk thread, or to the loop's while that is idle. They share only the batches and the failure.
+Threads: the `encode` methods belong to the loop's thread; `persist`, `write`, `sync`, `release_lock_to` and `close` to
+the disk thread, or to the loop's while that is idle. They share only the batches and the failure. Any thread may call
+`purge`: it goes by the locks alone.
 
 Upstream: server/wal.
 """

@@ -50,6 +50,10 @@ class SnapshotFixture:
 
         await until(is_done)
 
+    async def purge(self) -> None:
+        self.creator.purge()
+        await until(lambda: self.member.environment.snapshot_disk.is_idle)
+
     def snap_indexes(self) -> list[int]:
         return sorted(int(path.stem.split("-")[1], 16) for path in self.member.folders.snap.glob("*.snap"))
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import WalSnapshot, read_contents, valid_snapshot_entries
 from tests.unit.event_loop import run, until
+from tests.unit.server.loop_recorder import MANY, propose
 from tests.unit.server.member_on_disk import copy_files
 from tests.unit.server.snapshot.fixture import SNAPSHOT_COUNT, open_fixture
 from tests.unit.storage.stored import newest_snapshot
@@ -232,11 +234,32 @@ def test_old_files_are_purged(tmp_path: Path) -> None:
                 await fixture.member.put(SNAPSHOT_COUNT + 1)
                 taken.append(await fixture.take_snapshot())
             assert fixture.snap_indexes() == taken
-            fixture.creator.purge()
-            await until(lambda: fixture.member.disk.is_idle)
+            await fixture.purge()
 
             assert fixture.snap_indexes() == taken[2:] and fixture.failures == []
             assert len(list(fixture.member.folders.wal.glob("*.wal"))) == 1
+
+    run(scenario())
+
+
+def test_writes_go_on_while_old_files_are_removed(tmp_path):
+    is_removing, may_end = threading.Event(), threading.Event()
+
+    def purge_slowly(files_max):
+        is_removing.set()
+        may_end.wait()
+
+    async def scenario():
+        async with open_fixture(tmp_path) as fixture:
+            await fixture.member.elect()
+            fixture.member.wal.purge = purge_slowly
+            fixture.creator.purge()
+            try:
+                await until(is_removing.is_set)
+                propose(fixture.member, MANY)
+                await until(lambda: len(fixture.recorder.values) == MANY)
+            finally:
+                may_end.set()
 
     run(scenario())
 
@@ -247,14 +270,12 @@ def test_files_that_cannot_be_purged_stay_until_the_next_time(tmp_path: Path) ->
             folder = fixture.member.folders.snap
             (folder / "0.snap").mkdir()  # the oldest by its name, and no file
             (folder / "1.snap").touch()
-            fixture.creator.purge()
-            await until(lambda: fixture.member.disk.is_idle)
+            await fixture.purge()
             assert fixture.failures == [] and (folder / "1.snap").exists()
 
             (folder / "0.snap").rmdir()
             (folder / "2.snap").touch()
-            fixture.creator.purge()
-            await until(lambda: fixture.member.disk.is_idle)
+            await fixture.purge()
             assert not (folder / "1.snap").exists()
 
     run(scenario())
@@ -267,8 +288,7 @@ def test_zero_keeps_all_files(tmp_path: Path) -> None:
             for _ in range(3):
                 await fixture.member.put(SNAPSHOT_COUNT + 1)
                 await fixture.take_snapshot()
-            fixture.creator.purge()
-            await until(lambda: fixture.member.disk.is_idle)
+            await fixture.purge()
 
             assert len(fixture.snap_indexes()) == 3
 
@@ -277,8 +297,7 @@ def test_zero_keeps_all_files(tmp_path: Path) -> None:
 
 def test_a_file_without_its_record_does_not_push_out_the_recorded_one(tmp_path):
     async def purge(fixture):
-        fixture.creator.purge()
-        await until(lambda: fixture.member.disk.is_idle)
+        await fixture.purge()
         return fixture.snap_indexes()
 
     async def scenario():
