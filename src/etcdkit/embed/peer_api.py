@@ -22,7 +22,7 @@ from etcdkit.base.ids import format_id
 from etcdkit.embed.auto_join.survey import survey_route
 from etcdkit.embed.self_repair.donor import Donor
 from etcdkit.server.membership.leader_placement import RANK_PATH
-from etcdkit.server.membership.peer_requests import PromoterUnknown
+from etcdkit.server.membership.peer_requests import HASH_STEPS_PATH, PromoterUnknown
 from etcdkit.server.membership.v2_agreement import V2_INDEX_PATH
 from etcdkit.server.server import Server
 from etcdkit.state.members import Member
@@ -58,6 +58,9 @@ def build_peer_api(
         except EtcdError as error:
             return Response(error.text, 503, media_type="text/plain")
 
+    async def report_hash_steps(request: Request) -> Response:
+        return Response(str(server.upkeep.maintenance.hash_steps_total), media_type="text/plain")
+
     # Also with the feature gate off: a member without a status counts as a witness.
     reports_status = server.settings.self_repair or server.store_trust.is_unconfirmed_copy
     handlers = PeerHandlers(
@@ -79,6 +82,7 @@ def build_peer_api(
             *(Donor(server).routes if reports_status else ()),
             Route(RANK_PATH, tell_rank),
             Route(V2_INDEX_PATH, report_v2_index),
+            Route(HASH_STEPS_PATH, report_hash_steps),
         ],
     )
 

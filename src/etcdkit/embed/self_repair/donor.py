@@ -79,6 +79,7 @@ class Donor:
             applied_term=server.raft.applied_term,
             revision=server.store.current_revision,
             sending_to=self._sending_to,
+            work_signs=server.snapshots.count_work_signs(),
             is_unconfirmed_copy=server.store_trust.is_unconfirmed_copy,
         )
         return JSONResponse(asdict(status))

@@ -28,8 +28,8 @@ from etcdkit.storage.wal.reader import read_contents
 REQUEST_SECONDS_BASE: Final = 14.0
 POLL_SECONDS: Final = 1.0
 POLLS_PER_LOG_LINE: Final = 10
-# The donor verifies its store before the first byte. After so many polls, its disk hangs.
-POLLS_BEFORE_TRANSFER_MAX: Final = 600
+# The donor verifies its store before the first byte. After so many polls without a sign of work, its disk hangs.
+POLLS_WITHOUT_WORK_MAX: Final = 600
 # An attempt can cost the peers a pass over their stores, so the pause after a failed one doubles up to this.
 PAUSE_SECONDS_MAX: Final = 60.0
 
@@ -125,6 +125,7 @@ class Download:
 
     async def _wait_received(self, donor: Member) -> Message:
         port, snapshots, polls = self._port, self._inbox.snapshots, 0
+        work_signs = worked_at_poll = 0
         while True:
             try:
                 return await asyncio.wait_for(snapshots.get(), POLL_SECONDS)
@@ -138,6 +139,8 @@ class Download:
             peer = await self._survey.ask_status(donor)
             if peer.status is None:
                 raise Unusable(peer.donor_obstacle)
-            is_over = peer.status.sending_to != self._place.member_id or polls > POLLS_BEFORE_TRANSFER_MAX
+            if peer.status.work_signs != work_signs:
+                work_signs, worked_at_poll = peer.status.work_signs, polls
+            is_over = peer.status.sending_to != self._place.member_id or polls - worked_at_poll > POLLS_WITHOUT_WORK_MAX
             if is_over and snapshots.empty():
                 raise Unusable("its snapshot did not arrive; see the warnings before, and its log")

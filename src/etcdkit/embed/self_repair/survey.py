@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from etcdkit.embed.self_repair.context import RepairContext
 
 STATUS_PATH: Final = "/self-repair"
-# For a store of 8 GB on a busy member. Only members that have just answered are asked.
-HASH_SECONDS_MAX: Final = 120.0
+# For a hash without a sign of progress. Upstream gives none, and hashes 8 GB in this time on a busy member.
+HASH_PATIENCE_SECONDS: Final = 120.0
 # For a peer to reach the revision, or to apply a compaction.
 RETRY_SECONDS: Final = 0.5
 
@@ -109,16 +109,23 @@ class RepairSurvey:
             self._fetch,
             own_id=0,
             cluster_id=self.place.cluster_id,
-            timeout_seconds=HASH_SECONDS_MAX,
+            timeout_seconds=HASH_PATIENCE_SECONDS,
             log=self._log,
         )
+
+        async def ask_own(asked: int) -> KvHash | None:
+            with suppress(EtcdError):  # the revision was compacted meanwhile
+                return await hash_own(asked) if hash_own else None
+            return None
+
         best: dict[int, HistoryHash] = {}
         # 0 is each member's own revision. It helps an idle cluster whose newest revision is compacted.
         for asked in (revision, revision, 0):
-            found = {each.member_id: _history_of(each.answer, asked) for each in await peers.ask(asked) if each.answer}
-            if hash_own:
-                with suppress(EtcdError):  # the revision was compacted meanwhile
-                    found[self.place.member_id] = _history_of(await hash_own(asked), asked)
+            # Together: the hash of a large store can outlast the time between two compactions.
+            answers, own = await asyncio.gather(peers.ask(asked), ask_own(asked))
+            found = {each.member_id: _history_of(each.answer, asked) for each in answers if each.answer}
+            if own:
+                found[self.place.member_id] = _history_of(own, asked)
             best = max(found, best, key=_count_comparable)
             if len(best) == len(members) + bool(hash_own) and len(set(best.values())) == 1:
                 break

@@ -50,6 +50,7 @@ class Status:
     applied_term: int = 0
     revision: int = 0
     sending_to: int = 0  # the ID of the member that gets its snapshot now
+    work_signs: int = 0  # changes while it verifies its store for that snapshot
     is_unconfirmed_copy: bool = False
 
 

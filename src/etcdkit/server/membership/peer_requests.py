@@ -7,6 +7,9 @@
 If a member has several URLs, they race for its version. A hash is costly, and a promotion is not idempotent, so for
 these the URLs are tried in order until one answers.
 
+A hash reads the whole store, so its timeout begins again whenever GET /members/hash-steps has a new number. Upstream
+and earlier releases lack that path, and must answer within the timeout.
+
 Upstream: etcdserver/cluster_util.go, etcdserver/corrupt.go.
 """
 
@@ -17,6 +20,7 @@ import json
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final, Protocol
 
 from etcdkit.base.errors import (
@@ -33,10 +37,13 @@ from etcdkit.base.errors import (
 )
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
+from etcdkit.base.patience import wait_patiently
+from etcdkit.base.timeouts import WAIT_SECONDS_MAX
 from etcdkit.server.membership.leader_view import LeaderView, PeerFetch
 from etcdkit.server.membership.url_race import UrlRace
 from etcdkit.state.members import Member
 
+HASH_STEPS_PATH: Final = "/members/hash-steps"
 # Versions and hashes have some hundred bytes, a list of a thousand members a few hundred kilobytes.
 ANSWER_BYTES_MAX: Final = 1024 * 1024
 # Upstream's pause between attempts.
@@ -152,14 +159,24 @@ class PeerHashes:
                 return PeerHash(member_id=member.id, endpoints=member.peer_urls, answer=answer)
         return PeerHash(member_id=member.id, endpoints=member.peer_urls, error=failure)
 
+    async def _ask_steps(self, url: str) -> bytes | None:
+        try:
+            answer = await self._fetch(
+                url + HASH_STEPS_PATH, timeout_seconds=self._timeout_seconds, body_bytes_max=ANSWER_BYTES_MAX
+            )
+        except OSError:
+            return None
+        return answer.body if answer.status == 200 else None
+
     async def _ask_url(self, url: str, revision: int) -> HashAnswer:
-        answer = await self._fetch(
+        request = self._fetch(
             f"{url}/members/hashkv",
             body=json.dumps({"revision": revision}, separators=(",", ":")).encode(),
             headers=self._headers,
-            timeout_seconds=self._timeout_seconds,
+            timeout_seconds=WAIT_SECONDS_MAX,
             body_bytes_max=ANSWER_BYTES_MAX,
         )
+        answer = await wait_patiently(request, partial(self._ask_steps, url), self._timeout_seconds)
         if answer.status == 400 and b"mvcc: required revision has been compacted" in answer.body:
             raise Compacted
         if answer.status == 400 and b"mvcc: required revision is a future revision" in answer.body:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.storage.backend.jobs.child_job import ChildJob
 from etcdkit.storage.backend.jobs.runner import JobError
 
 
@@ -21,6 +22,11 @@ class ExportStream:
         self.is_native = is_native and backend.has_checksums
         self.job = backend.start_export(on_decided, self.is_native)
         self.size = 0
+
+    @property
+    def work_signs(self) -> int:
+        """A number that grows while the export advances, also before its first byte."""
+        return self.job.work_signs if isinstance(self.job, ChildJob) else 0
 
     async def wait_begun(self) -> None:
         """Wait until `size` and `is_native` are known. Raise JobError."""

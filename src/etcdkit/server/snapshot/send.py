@@ -96,6 +96,7 @@ class SnapshotSender:
         self._log = log
         self._schedule = schedule
         self.in_flight = 0  # exports and transfers
+        self._preparing: list[ExportStream] = []  # exports before their first byte
         self._received: dict[int, _Received] = {}  # by the id of the follower
         self._refusals: Counter[int] = Counter()  # in a row, by the id of the follower
 
@@ -138,6 +139,10 @@ class SnapshotSender:
         is_recent = self._clock() < received.sent_at + received.catch_up_seconds
         progress = self._raft.status().progress.get(member_id) if is_recent else None
         return progress is not None and progress.match < received.snapshot_index
+
+    def count_work_signs(self) -> int:
+        """Return a number that changes while an export reads the store before its first byte."""
+        return sum(export.work_signs for export in self._preparing)
 
     async def send(self, message: Message) -> None:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""
@@ -195,6 +200,7 @@ class SnapshotSender:
                 moment = self._v2store.begin_save()
 
         export = ExportStream(self._backend, take_moment, is_native)
+        self._preparing.append(export)
         try:
             await export.wait_begun()
             if moment is None:
@@ -204,6 +210,8 @@ class SnapshotSender:
         except BaseException:
             export.close()
             raise
+        finally:
+            self._preparing.remove(export)
         assert message.snapshot is not None
         message.snapshot.data = moment.data()
         return export

@@ -126,6 +126,10 @@ class Snapshots:
         """See `SnapshotSender.export`."""
         return await self._sender.export(message, is_native=is_native)
 
+    def count_work_signs(self) -> int:
+        """See `SnapshotSender.count_work_signs`."""
+        return self._sender.count_work_signs()
+
     def keeping_log(self) -> AbstractContextManager[None]:
         """See `SnapshotSender.keeping_log`."""
         return self._sender.keeping_log()

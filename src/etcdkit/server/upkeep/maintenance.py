@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator
 from contextlib import aclosing, asynccontextmanager, closing
 from typing import Final
 
@@ -71,6 +71,7 @@ class Maintenance:
         self._metrics = metrics
         self._schedule = schedule
         self._log = log
+        self.hash_steps_total = 0  # of all HashKV requests: it shows their callers that they advance
 
     def status(self) -> rpc_pb2.StatusResponse:
         """Return the status without its header."""
@@ -128,9 +129,19 @@ class Maintenance:
         async with self._run(Task.HASH, "hash"):
             started = self._loop.time()
             with closing(self._store.hash_steps(revision)) as steps:
-                result = await run_in_turns(steps, "hashes")
+                result = await run_in_turns(self._count_steps(steps), "hashes")
         self._metrics.hash_rev_duration_seconds.observe(self._loop.time() - started)
         return result
+
+    def _count_steps(self, steps: Generator[None, None, KvHash]) -> Generator[None, None, KvHash]:
+        while True:
+            self.hash_steps_total += 1
+            try:
+                next(steps)
+            except StopIteration as done:
+                result: KvHash = done.value
+                return result
+            yield
 
     async def defragment(self, recheck: Recheck = always_permitted) -> None:
         """Give free space back to the file system. Other requests are served meanwhile."""

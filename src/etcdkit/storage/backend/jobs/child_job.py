@@ -56,6 +56,11 @@ class ChildJob(ABC):
         """Return whether the job has ended, by success or failure."""
         return self._is_over
 
+    @property
+    def work_signs(self) -> int:
+        """A number that grows while the child works."""
+        return 0 if self._child is None else self._child.work_signs
+
     def needs_poll(self) -> bool:
         """Return False: after a step, the job always waits for something."""
         return False

@@ -6,8 +6,10 @@ The parent sends requests to standard input, and the child answers on standard o
     parent   [path, index, totals]       commits are held, because an LMDB reader always gets the latest one
     child    "opened"                    the read transaction has begun: the member may commit again
 
-The rest depends on the job. A child that fails writes the reason to standard error, and exits. It also exits as soon as
-its parent has, so that it cannot change the files of a restarted member.
+The rest depends on the job. Between its answers, a child writes signs of work, unless it waits or its disk hangs.
+
+A child that fails writes the reason to standard error, and exits. It also exits as soon as its parent has, so that it
+cannot change the files of a restarted member.
 
 The child is started by exec, never by fork alone, because the parent has threads.
 """
@@ -21,6 +23,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -41,6 +44,10 @@ from etcdkit.storage.schema import buckets, meta
 EXIT_DAMAGED: Final = 3
 # Other lines are ignored: a sitecustomize module may print, too.
 _ANSWER_PREFIX: Final = b"answer "
+_WORK_LINE: Final = b"working"
+WORK_CHECK_SECONDS: Final = 1.0
+# The CPU time for one sign of work: some hundred reads from a slow disk, and far more than the clocks' error.
+WORK_CPU_SECONDS: Final = 0.01
 
 
 def child_environment() -> dict[str, str]:
@@ -89,6 +96,7 @@ class Child:
         self._requests, self._answers, self._errors = self.process.stdin, self.process.stdout, self.process.stderr
         os.set_blocking(self._answers.fileno(), False)
         self._output = b""
+        self.work_signs = 0  # that `poll` has seen
         self.reading: StoreVersion | None = None  # Corruption that the child meets is in this version.
 
     def open_store(self, version: StoreVersion, index: int) -> None:
@@ -105,6 +113,7 @@ class Child:
             line, newline, rest = self._output.partition(b"\n")
             if newline:
                 self._output = rest
+                self.work_signs += line == _WORK_LINE
                 if line.startswith(_ANSWER_PREFIX):
                     answer = json.loads(line.removeprefix(_ANSWER_PREFIX))
                     if answer == "ready":  # it has imported its code, and has not seen the store yet
@@ -145,12 +154,24 @@ class Parent:
     def __init__(self) -> None:
         self._requests: SimpleQueue[Any] = SimpleQueue()
         threading.Thread(target=self._read_requests, daemon=True).start()
+        threading.Thread(target=self._report_work, daemon=True).start()
 
     def receive(self) -> Any:
         return self._requests.get()
 
     def answer(self, value: object) -> None:
         os.write(sys.stdout.fileno(), b"\n" + _ANSWER_PREFIX + json.dumps(value).encode() + b"\n")
+
+    def _report_work(self) -> None:
+        """CPU time shows progress in every part of a job, also inside LMDB, and costs its loops nothing."""
+        reported = 0.0
+        with suppress(BrokenPipeError):
+            while True:
+                time.sleep(WORK_CHECK_SECONDS)
+                worked = time.process_time() - time.thread_time()
+                if worked >= reported + WORK_CPU_SECONDS:
+                    reported = worked
+                    os.write(sys.stdout.fileno(), b"\n" + _WORK_LINE + b"\n")
 
     def _read_requests(self) -> None:
         # Not sys.stdin: Python aborts at its exit if a thread is reading that.
