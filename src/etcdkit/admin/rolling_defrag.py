@@ -29,8 +29,10 @@ if TYPE_CHECKING:
 # After a defragmentation, a member may need a moment, or the cluster an election.
 HEALTHY_SECONDS: Final = 60.0
 LOOK_SECONDS: Final = 0.5
-# A compaction on a full disk never ends, and frequent ones may follow each other without a gap.
+# For a compaction that takes no step: on a full disk, it never ends.
 COMPACTION_SECONDS: Final = 120.0
+# Frequent ones may follow each other without a gap. So only the steps of the running one and of the next one count.
+COMPACTIONS_AWAITED_MAX: Final = 2
 OWN_ADDRESS_ADVICE: Final = "each member's own address must be advertised, or be among the endpoints"
 
 _MIN_FREE: Final = re.compile(r"(\d+(?:\.\d+)?) ?(%|B|[kKMGT]i?B|)")
@@ -53,6 +55,13 @@ class MemberState(NamedTuple):
     @property
     def free_bytes(self) -> int:
         return max(self.total_bytes - self.used_bytes, 0)
+
+
+class CompactionCounts(NamedTuple):
+    """What the compactions of one member have done since its start."""
+
+    steps: float
+    finished: float
 
 
 class MinFree(NamedTuple):
@@ -125,20 +134,30 @@ def defragment(
 def _wait_for_compaction(access: ClusterAccess, endpoint: str, log: AdminLog) -> None:
     """A member reports too little free space until its compaction has ended."""
     deadline = time.monotonic() + COMPACTION_SECONDS
-    while _reports_compaction(access, endpoint):
+    first = last = _find_compaction(access, endpoint)
+    while first and last:
         if time.monotonic() >= deadline:
             log.warn(f"etcd member[{endpoint}] is still compacting, so it may report too little free space")
             return
         time.sleep(LOOK_SECONDS)
+        before, last = last, _find_compaction(access, endpoint)
+        if last and last.steps != before.steps and last.finished - first.finished < COMPACTIONS_AWAITED_MAX:
+            deadline = time.monotonic() + COMPACTION_SECONDS
 
 
-def _reports_compaction(access: ClusterAccess, endpoint: str) -> bool:
-    """Upstream members lack the metric, and a proxy may not pass /metrics."""
+def _find_compaction(access: ClusterAccess, endpoint: str) -> CompactionCounts | None:
+    """Return None unless one runs. Upstream members lack the metric, and a proxy may not pass /metrics."""
     try:
         response = fetch_metrics(endpoint, access.ssl_context(), seconds=access.command_seconds)
     except NoMetrics:
-        return False
-    return parse_metrics(response.body).get("etcdkit_compaction_inflight") == {"": 1}
+        return None
+    metrics = {name: values.get("", 0) for name, values in parse_metrics(response.body).items()}
+    if metrics.get("etcdkit_compaction_inflight") != 1:
+        return None
+    return CompactionCounts(
+        steps=metrics.get("etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_count", 0),
+        finished=metrics.get("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count", 0),
+    )
 
 
 def _defragment(access: ClusterAccess, member: MemberState) -> int:

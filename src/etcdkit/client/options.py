@@ -56,6 +56,7 @@ class Options:
     is_insecure: bool
     space: Space
     timeout: float | None
+    is_timeout_given: bool = True  # by an argument or a context
     server_name: str = ""  # that the certificates must have; empty for the host of each endpoint
     # One for all threads, watches and event loops. Otherwise each new one would begin at a member that hangs.
     setbacks: Setbacks = field(default_factory=dict, init=False, repr=False, compare=False)
@@ -107,6 +108,7 @@ def make_options(
     ca, cert, key = ca or tls.get("cacert", ""), cert or tls.get("cert", ""), key or tls.get("key", "")
     is_insecure = tls.get("insecure-skip-tls-verify") in TRUE_TEXTS
     has_tls = bool(ca or cert or ssl_context) or is_insecure or tls.get("insecure-transport") == "false"
+    is_timeout_given = timeout is not Default.AUTO or "command-timeout" in settings
     if timeout is Default.AUTO:
         timeout = parse_nanoseconds(settings.get("command-timeout", f"{TIMEOUT_SECONDS_DEFAULT}s")) / 1e9
     domain = discovery_srv or settings.get("discovery-srv", "")
@@ -138,6 +140,7 @@ def make_options(
         is_insecure=is_insecure,
         space=Space(namespace),
         timeout=timeout,
+        is_timeout_given=is_timeout_given,
         server_name=server_name,
     )
 

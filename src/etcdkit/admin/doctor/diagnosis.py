@@ -51,18 +51,22 @@ def diagnose(client: Client, *, skip: Collection[str] = ()) -> Diagnosis:
     flags["user"] = given.user.decode(errors="surrogateescape")
     flags["insecure-skip-tls-verify"] = "true" * given.is_insecure
     names = skip.split(",") if skip and isinstance(skip, str) else skip
-    return examine(ClientAccess(client), flags, names)
+    has_time_limit = given.is_timeout_given and given.timeout is not None
+    return examine(ClientAccess(client), flags, names, limits_hashes=has_time_limit)
 
 
-def examine(access: ClusterAccess, flags: Mapping[str, str], skip: Collection[str]) -> Diagnosis:
+def examine(
+    access: ClusterAccess, flags: Mapping[str, str], skip: Collection[str], *, limits_hashes: bool = False
+) -> Diagnosis:
+    """`limits_hashes`: the user has chosen the timeout, so it also ends a hash that advances."""
     if unknown := [name for name in skip if name not in CHECKS]:
         raise ValueError(f"there is no check {unknown[0]!r}; the checks are {', '.join(CHECKS)}")
     checks = [name for name in CHECKS if name not in skip]
-    facts, found = _run_checks(access, flags, checks)
+    facts, found = _run_checks(access, flags, checks, limits_hashes)
     may_recover = facts.answering_voters >= facts.quorum and not facts.split
     if may_recover and any(each.is_critical and each.check in _RAFT_CHECKS for each in found):
         time.sleep(ELECTION_SECONDS)
-        facts, found = _run_checks(access, flags, checks)
+        facts, found = _run_checks(access, flags, checks, limits_hashes)
     # URLs, paths and errors come from the cluster, and must steer neither a terminal nor a shell.
     findings = [replace(each, text=safe_text(each.text), command=safe_text(each.command)) for each in found]
     findings.sort(key=lambda finding: not finding.is_critical)
@@ -78,10 +82,10 @@ def examine(access: ClusterAccess, flags: Mapping[str, str], skip: Collection[st
 
 
 def _run_checks(
-    access: ClusterAccess, flags: Mapping[str, str], checks: list[str]
+    access: ClusterAccess, flags: Mapping[str, str], checks: list[str], limits_hashes: bool
 ) -> tuple[ClusterFacts, list[Finding]]:
     facts = ClusterFacts(now=time.time(), endpoints=access.endpoints, flags=flags, variables=os.environ, checks=checks)
-    asyncio.run(Survey(access, facts).run())
+    asyncio.run(Survey(access, facts, limits_hashes=limits_hashes).run())
     found = [replace(finding, check=name) for name in checks for finding in CHECKS[name](facts)]
     found += [replace(finding, check=NOT_CHECKED) for finding in check_is_complete(facts, found)]
     return facts, found

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Final, TypeVar
@@ -21,8 +22,9 @@ from etcdkit.admin.doctor.split_brain import read_logs
 from etcdkit.admin.errors import ClusterRefused
 from etcdkit.admin.member_metrics import NoMetrics
 from etcdkit.base.certificate_expiry import find_first_expiry
-from etcdkit.base.errors import AuthFailed, EtcdError, PermissionDenied, UserEmpty
+from etcdkit.base.errors import DEADLINE_EXCEEDED, AuthFailed, EtcdError, PermissionDenied, UserEmpty
 from etcdkit.base.ids import format_id
+from etcdkit.base.patience import wait_patiently
 from etcdkit.base.quorum_advice import CHOOSE_CLUSTER
 from etcdkit.base.urls import is_unspecified
 from etcdkit.client.core.failure import explain
@@ -38,6 +40,7 @@ Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | rpc.Membe
 AnswerT = TypeVar("AnswerT", bound=Answer)
 
 EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
+HASH_STEPS_METRIC: Final = "etcdkit_hash_steps_total"
 # So many requests go through the log of each voter, so that an idle one has recent syncs, too.
 SYNC_PROBES: Final = 6
 # If the members list different roles, they are asked again: one may not have applied a promotion yet.
@@ -48,7 +51,8 @@ _NEEDS_VOTER: Final = "doctor needs the endpoint of a voter (--endpoints)"
 class Survey:
     """One reading of one cluster. It fills `facts`."""
 
-    def __init__(self, access: ClusterAccess, facts: ClusterFacts) -> None:
+    def __init__(self, access: ClusterAccess, facts: ClusterFacts, *, limits_hashes: bool = False) -> None:
+        self._limits_hashes = limits_hashes
         self._access = access
         self._facts = facts
         self._context = access.ssl_context()  # for HTTP/1.1
@@ -282,7 +286,7 @@ class Survey:
     async def _read_hash(self, each: MemberFacts, revision: int) -> bool:
         """Return whether the member has answered."""
         assert each.status is not None
-        found = await self._ask(each, self._client(each.endpoint).maintenance.hash_kv(revision), "the hash", "hashes")
+        found = await self._ask(each, self._wait_hash(each.endpoint, revision), "the hash", "hashes")
         if found is None:
             return False
         # The header of etcd 3.5 may be newer than its hash, unless nothing was written meanwhile.
@@ -290,6 +294,24 @@ class Survey:
         if last := revision or found.hash_revision or unchanged:
             each.hash = Hash(found.compact_revision, last, found.hash)
         return True
+
+    async def _wait_hash(self, endpoint: str, revision: int) -> rpc.HashKVResponse:
+        """A hash reads the whole store, so the default timeout counts only the time without progress."""
+        hash_kv, seconds = self._client(endpoint).maintenance.hash_kv, self._access.command_seconds
+        if self._limits_hashes:
+            return await hash_kv(revision)
+        try:
+            return await wait_patiently(hash_kv(revision, timeout=None), partial(self._read_steps, endpoint), seconds)
+        except TimeoutError:
+            raise EtcdError(f"no answer and no sign of progress for {seconds:g} s", DEADLINE_EXCEEDED) from None
+
+    async def _read_steps(self, endpoint: str) -> float | None:
+        seconds = self._access.command_seconds
+        try:
+            metrics, _ = await asyncio.to_thread(probes.read_metrics, endpoint, self._context, seconds)
+        except NoMetrics:
+            return None
+        return metrics.get(HASH_STEPS_METRIC, {}).get("")
 
     async def _read_auth_states(self) -> None:
         """Ask all voters, and then all again. The request goes through the log, where etcd 3.4 would not know it."""

@@ -27,7 +27,7 @@ def run(session: Session) -> None:
     if unknown := [name for name in skipped if name not in CHECKS]:
         raise Exit(BAD_ARGS, f"--skip: there is no check {unknown[0]!r}; the checks are {', '.join(CHECKS)}")
 
-    found = examine(session, _read_flags(session), skipped)
+    found = examine(session, _read_flags(session), skipped, limits_hashes=session.flags.is_given("command-timeout"))
     print(_format_json(found) if session.format == "json" else _format_text(found))
     if found.findings:
         raise Exit(CRITICAL if found.findings[0].is_critical else WARNING)
