@@ -31,6 +31,7 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
 from etcdkit.base.processor import find_processor_fault
 from etcdkit.base.reprs import describe
+from etcdkit.base.start_progress import StartProgress
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.advertised import with_real_ports
 from etcdkit.embed.advertised_urls import warn_of_unspecified_urls
@@ -79,6 +80,7 @@ class Etcd:
         self._log = log = member_logger(log)
         self._loop = asyncio.get_running_loop()
         self._listeners = Listeners(config, log, self._loop)
+        self._progress = StartProgress()
         self._server: Server | None = None
         self._self_repair: SelfRepair  # exists before the server does
         self._services: Services | None = None
@@ -123,7 +125,7 @@ class Etcd:
         )
         try:
             check_server_settings(self.config)
-            with checking_traffic(self.config):
+            with checking_traffic(self.config), self._progress.reporting(self._log):
                 await self._start(tls)
         except BaseException as error:
             await self.stop()
@@ -167,7 +169,9 @@ class Etcd:
         services = self._services = Services(server, config, tls, self._loop, self._tracing)
         self._listeners.connect(services.muxes)
         self._watch_over_callbacks(server.raft_loop)
-        await server.start(services.listener)
+        with self._progress.step("checking for corruption"):  # nothing else in it takes long
+            await server.start(services.listener)
+        server.tasks.start(self._follow_replay(server))
         server.tasks.start(log_expiries(tls.find_expiries, log))
         server.tasks.start(tls.keep_connections())
         server.tasks.start(measure_index(server))
@@ -198,11 +202,19 @@ class Etcd:
             server.tasks.start(warn_of_unlisted(server, config))
             await become_voter(server, config, tls)
 
+    async def _follow_replay(self, server: Server) -> None:
+        with self._progress.step("replaying the WAL"):
+            while server.replay.is_running:
+                self._progress.note(
+                    applied_index=server.raft.applied_index, commit_index=server.recovered.hard_state.commit
+                )
+                await asyncio.sleep(server.settings.tick_seconds)
+
     async def _open_server(self, tls: MemberTls) -> Server:
-        self._self_repair = SelfRepair(RepairContext(self.config, self._log, tls, self._listeners))
+        self._self_repair = SelfRepair(RepairContext(self.config, self._log, tls, self._listeners, self._progress))
         return await self._self_repair.open(
             lambda plan: self._find_identity(tls, plan),
-            lambda plan, identity: open_server(self.config, self._log, self._loop, identity, tls, plan),
+            lambda plan, identity: open_server(self.config, self._log, self._loop, identity, tls, plan, self._progress),
         )
 
     async def _find_identity(self, tls: MemberTls, plan: Plan) -> Identity:

@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Iterable
 
 from etcdkit.base.log import Duration, log_error, log_info, log_warn
+from etcdkit.base.start_progress import StartProgress
 from etcdkit.embed.bootstrap_defrag import maybe_defragment
 from etcdkit.embed.settings.config import PEER_URL_DEFAULT, V2_NOT_YET, V2_SKIP_CHECK, Config
 from etcdkit.embed.settings.errors import StartError
@@ -23,9 +24,11 @@ from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.commit_rules import urgent_bytes
 
 
-def open_backend(config: Config, plan: Plan, log: logging.Logger, wake: Callable[[], None]) -> Backend:
+def open_backend(
+    config: Config, plan: Plan, log: logging.Logger, wake: Callable[[], None], progress: StartProgress | None = None
+) -> Backend:
     started = time.perf_counter()
-    prepare_store(plan, log)
+    prepare_store(plan, log, progress)
     backend = Backend.open(
         StoreFolder(plan.facts.data_dir.db, is_checked=True),
         batch_interval_seconds=config.batch_interval_seconds,

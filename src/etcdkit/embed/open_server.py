@@ -16,6 +16,7 @@ from contextlib import ExitStack
 from typing import Final
 
 from etcdkit.base.invariant import LogRefused
+from etcdkit.base.start_progress import StartProgress
 from etcdkit.embed.member_files import (
     check_v2_content,
     check_v2_flags,
@@ -62,6 +63,7 @@ def open_server(
     identity: Identity | None = None,
     tls: MemberTls | None = None,
     plan: Plan | None = None,
+    progress: StartProgress | None = None,
 ) -> Server:
     """Recover the data directory and build a server from it. Raise StorageError.
 
@@ -73,6 +75,7 @@ def open_server(
         from etcdkit.server.datadir.offline import plan_start  # a usual start does not need it
 
         plan = plan_start(data_dir)
+    progress = progress or StartProgress()
     wakers: list[Callable[[], None]] = []
 
     def wake() -> None:
@@ -81,7 +84,8 @@ def open_server(
             loop.call_soon_threadsafe(waker)
 
     try:
-        config, recovered, backend = open_files(config, log, plan, identity or _identity(config), wake)
+        with progress.step("opening the store"):
+            config, recovered, backend = open_files(config, log, plan, identity or _identity(config), wake, progress)
     except LogRefused as error:
         raise LogRefused(f"{error}. {rescue_advice(data_dir.path, data_dir.separate_wal)}") from error
     disk, snapshot_disk = DiskThread(loop), DiskThread(loop)
@@ -96,6 +100,7 @@ def open_server(
         connect=lambda receiver: _connect(config, loop, recovered, receiver, data_dir, tls, log),
         fetch=fetch if tls is None else tls.fetch,
         log=log,
+        start_progress=progress,
     )
     try:
         server = Server(environment, config, recovered, backend, _make_compactor(config, loop.time()))
@@ -110,7 +115,12 @@ def open_server(
 
 
 def open_files(
-    config: Config, log: logging.Logger, plan: Plan, identity: Identity, wake: Callable[[], None]
+    config: Config,
+    log: logging.Logger,
+    plan: Plan,
+    identity: Identity,
+    wake: Callable[[], None],
+    progress: StartProgress | None = None,
 ) -> tuple[Config, Recovered, Backend]:
     """Recover the member, settle its version in the settings that are returned, and only then open its backend.
 
@@ -128,7 +138,7 @@ def open_files(
         if config.behavior.has_v2_api or config.may_drop_v2_content:
             check_v2_content(recovered, config.v2_deprecation, log)
         settle_voters(recovered, records.as_store(), config.behavior)
-        backend = open_backend(config, plan, log, wake)
+        backend = open_backend(config, plan, log, wake, progress)
         opened.callback(backend.close)
         check_backend(recovered, backend)
         records.apply_to(backend)

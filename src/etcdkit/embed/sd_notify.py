@@ -17,7 +17,7 @@ from etcdkit.base.log import log_error, log_info
 
 VARIABLE: Final = "NOTIFY_SOCKET"
 READY: Final = b"READY=1"
-# After a repair, the member verifies its new store and replays its log.
+# Far more than the time between two extensions.
 EXTENSION_SECONDS: Final = 600
 
 
@@ -33,6 +33,12 @@ def send_notification(message: bytes, environment: Mapping[str, str]) -> bool:
     return True
 
 
+def extend_start() -> None:
+    """Keep systemd's TimeoutStartSec from ending the member for some time."""
+    with suppress(OSError):
+        send_notification(b"EXTEND_TIMEOUT_USEC=%d" % (EXTENSION_SECONDS * 10**6), os.environ)
+
+
 @contextmanager
 def extending_start() -> Iterator[None]:
     """Keep systemd's TimeoutStartSec from ending the member during the block, and for some time after it."""
@@ -40,8 +46,7 @@ def extending_start() -> Iterator[None]:
 
     def extend() -> None:
         nonlocal timer
-        with suppress(OSError):
-            send_notification(b"EXTEND_TIMEOUT_USEC=%d" % (EXTENSION_SECONDS * 10**6), os.environ)
+        extend_start()
         timer = asyncio.get_running_loop().call_later(EXTENSION_SECONDS / 10, extend)
 
     extend()

@@ -9,8 +9,9 @@ import asyncio
 import logging
 import random
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from etcdkit.base.start_progress import StartProgress
 from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.membership.leader_view import PeerFetch
 from etcdkit.state.mvcc.answer import SLICE_KVS
@@ -32,4 +33,5 @@ class Environment:
     fetch: PeerFetch  # sends an HTTP request to another member's peer port
     log: logging.Logger
     waited_for_core: Callable[[], float | None] = lambda: None  # seconds of this thread in all, if known
+    start_progress: StartProgress = field(default_factory=StartProgress)
     slice_kvs: int = SLICE_KVS  # keys that long work takes in one turn

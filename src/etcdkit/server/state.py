@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterator
+from contextlib import closing
 
 from etcdkit.base.log import log_info
+from etcdkit.base.start_progress import StartProgress
 from etcdkit.server.bootstrap.own_version import list_superseded_versions
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.environment import Environment
@@ -17,8 +19,10 @@ from etcdkit.state.auth import AuthStore
 from etcdkit.state.auth.token_options import make_tokens
 from etcdkit.state.lease.lessor import Lessor, minimum_ttl_seconds
 from etcdkit.state.members import ClusterMembership
+from etcdkit.state.mvcc import restore
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.storage.schema.buckets import KEY
 
 
 def build_state(
@@ -49,8 +53,9 @@ def build_state(
         slice_kvs=environment.slice_kvs,
         behavior=settings.behavior,
     )
-    store.restore()
-    lessor.bind(store)
+    with environment.start_progress.step("building the index"):
+        store.restore(_read_store(backend, environment.start_progress))
+        lessor.bind(store)
     log_info(log, "kvstore restored", current_rev=store.current_revision)
     membership = _build_membership(environment, settings, recovered, backend)
     alarms = AlarmStore(backend)
@@ -80,6 +85,18 @@ def build_state(
         v2store=recovered.v2store,
         applier=applier,
     )
+
+
+def _read_store(backend: ServerBackend, progress: StartProgress) -> restore.Restored:
+    def counted(chunks: restore.Records) -> Iterator[list[tuple[bytes, bytes]]]:
+        done = 0
+        for chunk in chunks:
+            yield chunk
+            done += len(chunk)
+            progress.note(records_done=done)
+
+    with closing(backend.open_view()) as view:
+        return restore.read(backend.get, counted(view.iterate(KEY)))
 
 
 def _build_membership(

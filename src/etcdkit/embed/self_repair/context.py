@@ -7,6 +7,7 @@ import shlex
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
+from etcdkit.base.start_progress import StartProgress
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.settings.config import Config
@@ -20,7 +21,10 @@ from etcdkit.server.datadir.repairs import Repair
 
 
 class RepairContext:
-    def __init__(self, config: Config, log: logging.Logger, tls: MemberTls, listeners: Listeners) -> None:
+    def __init__(
+        self, config: Config, log: logging.Logger, tls: MemberTls, listeners: Listeners, progress: StartProgress
+    ) -> None:
+        self.progress = progress
         self.config, self.log, self.tls, self.listeners = config, log, tls, listeners
         self.data_dir = DataDir(config.data_path, config.wal_path)
         self.record = self.data_dir.record
@@ -35,7 +39,7 @@ class RepairContext:
 
     def inspect(self, damage: StorageError | None = None) -> Facts:
         """Return the facts of the directory, with those of the flags and of this start."""
-        facts = inspect(self.data_dir, damage=damage)
+        facts = inspect(self.data_dir, damage=damage, progress=self.progress)
         repair, config = facts.repair, self.config
         repair.is_on = self.is_on
         repair.is_store_new = self.store_repair is not None

@@ -15,6 +15,7 @@ from typing import Any, Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import EntriesLost, LogRefused, StorageError
 from etcdkit.base.log import log_error, log_warn
+from etcdkit.embed.sd_notify import extend_start
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
 from etcdkit.server.bootstrap.recover import Identity
@@ -84,6 +85,7 @@ class SelfRepair:
         from etcdkit.embed.self_repair import log_repair, store_repair
 
         context = self._context
+        context.progress.on_report = extend_start  # afterwards, the member verifies its store and replays its log
         match repair.step:
             case RepairStep.MOVE_ASIDE:
                 with facts.data_dir.lock():

@@ -14,6 +14,7 @@ import lmdb
 from etcdkit.base.files import write_atomically
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.start_progress import StartProgress
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.inspect import find_store_file
@@ -40,7 +41,7 @@ def _changed(facts: Facts) -> StorageError:
     return StorageError(f"{facts.data_dir.path} has changed during the start, as after a late mount; start again")
 
 
-def prepare_store(plan: Plan, log: logging.Logger) -> None:
+def prepare_store(plan: Plan, log: logging.Logger, progress: StartProgress | None = None) -> None:
     """Raise StorageError."""
     facts, data_dir = plan.facts, plan.facts.data_dir
     check_unchanged(facts, with_log=False)
@@ -57,7 +58,7 @@ def prepare_store(plan: Plan, log: logging.Logger) -> None:
                 log_warn(log, "member/snap/db replaces the store of an earlier release; kept that", path=str(aside))
         with closing(StoreFolder(data_dir.db, is_checked=True)) as store:
             if plan.action not in (Action.OPEN, Action.MOVE):
-                _replace(plan, store, log)
+                _replace(plan, store, log, progress or StartProgress())
             with closing(store.open_current(MAP_BYTES)) as version:
                 if not version.has_checksums:
                     add_checksums(store, version, log)
@@ -86,9 +87,13 @@ def _tidy_snap(plan: Plan, log: logging.Logger) -> None:
             path.replace(f"{path}.unused")
 
 
-def _replace(plan: Plan, store: StoreFolder, log: logging.Logger) -> None:
+def _replace(plan: Plan, store: StoreFolder, log: logging.Logger, progress: StartProgress) -> None:
     data_dir = plan.facts.data_dir
-    path = store.begin_version() if plan.action == Action.CREATE else build_version(store, plan.source.path)
+    if plan.action == Action.CREATE:
+        path = store.begin_version()
+    else:
+        with progress.step("importing the database"):
+            path = build_version(store, plan.source.path, on_progress=lambda done: progress.note(records_done=done))
     if plan.action == Action.IMPORT:
         data_dir.imported_db.unlink(missing_ok=True)
         with suppress(OSError):  # not all file systems have hard links, and the member does not need the file

@@ -13,6 +13,7 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from etcdkit.base.invariant import InUse, LogRefused, StorageError, TooNew
+from etcdkit.base.start_progress import StartProgress
 from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir import old_layout
@@ -38,18 +39,24 @@ _CLUSTER_BUCKETS: Final = (buckets.META, buckets.CLUSTER, buckets.MEMBERS, bucke
 
 
 def inspect(
-    data_dir: DataDir, *, verify: bool = False, open_stores: bool = True, damage: StorageError | None = None
+    data_dir: DataDir,
+    *,
+    verify: bool = False,
+    open_stores: bool = True,
+    damage: StorageError | None = None,
+    progress: StartProgress | None = None,
 ) -> Facts:
     """`verify`: read all records of a store. Without `open_stores`, read only its ID: LMDB may crash on it.
 
     `damage` is the corruption that an attempt to start has found.
     """
     facts = Facts(data_dir=data_dir, database=DatabaseFacts(path=data_dir.db), log=LogFacts(), damage=damage)
+    progress = progress or StartProgress()
     try:
-        with storage_errors(f"cannot read {data_dir.path}"), data_dir.lock():
+        with storage_errors(f"cannot read {data_dir.path}"), data_dir.lock(), progress.step("checking the store"):
             facts.fingerprint, facts.store_file = data_dir.fingerprint(), find_store_file(data_dir)
-            with _noting_fault(facts.log):
-                _read_log(data_dir, facts.log)
+            with _noting_fault(facts.log), progress.step("reading the WAL"):
+                _read_log(data_dir, facts.log, progress)
             facts.database, facts.second = _find_databases(data_dir, facts.log)
             if open_stores:
                 if data_dir.crash_mark.exists():
@@ -119,21 +126,24 @@ def _check_after_crash(database: DatabaseFacts) -> None:
             read_in_child(database.path, has_checksums=database.has_checksums)
 
 
-def _read_log(data_dir: DataDir, log: LogFacts) -> None:
+def _read_log(data_dir: DataDir, log: LogFacts, progress: StartProgress) -> None:
+    def note(done: int, count: int) -> None:
+        progress.note(segments_done=done, segments=count)
+
     directory = str(data_dir.wal)
     if not list_segments(directory):
         return
     log.id_file = read_id_file(data_dir.id_file)
-    log.recorded = valid_snapshot_entries(directory)
+    log.recorded = valid_snapshot_entries(directory, note)
     log.snapshot = find_snapshot(data_dir, [(each.term, each.index) for each in log.recorded])
     log.start = WalSnapshot(log.snapshot.index, log.snapshot.term)
     try:
-        log.as_read = read_unlocked(directory, log.start)
+        log.as_read = read_unlocked(directory, log.start, note)
     except LogRefused:
         if not log.recorded or log.recorded[-1].index <= log.start.index:
             raise
         log.start = log.recorded[-1]
-        log.as_read = read_unlocked(directory, log.start)
+        log.as_read = read_unlocked(directory, log.start, note)
     contents = log.as_read.contents
     ids = Metadata.FromString(contents.metadata)
     log.member_id, log.cluster_id = ids.NodeID, ids.ClusterID

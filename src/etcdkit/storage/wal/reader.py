@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -32,6 +32,9 @@ from etcdkit.storage.wal.replay import Replay, WalContents
 from etcdkit.storage.wal.segment import Segment
 
 _log = logging.getLogger(__name__)
+
+# Called before each segment, with the number of those before it and that of all.
+OnSegment = Callable[[int, int], None]
 
 
 class SegmentBytes(NamedTuple):
@@ -83,16 +86,16 @@ def read_contents(directory: str, start: WalSnapshot) -> WalContents:
     return read_unlocked(directory, start).contents
 
 
-def read_unlocked(directory: str, start: WalSnapshot) -> Log:
+def read_unlocked(directory: str, start: WalSnapshot, on_segment: OnSegment | None = None) -> Log:
     names = select_segments(directory, list_segments(directory), start.index)
-    return replay_segments(start, _load(directory, names), len(names))
+    return replay_segments(start, _load(directory, names, on_segment), len(names))
 
 
-def valid_snapshot_entries(directory: str) -> list[WalSnapshot]:
+def valid_snapshot_entries(directory: str, on_segment: OnSegment | None = None) -> list[WalSnapshot]:
     """Return the committed snapshots that the log of `directory` records, oldest first."""
     names = list_segments(directory)
     check_sequence(directory, names)
-    return committed_snapshots(_load(directory, names), len(names))
+    return committed_snapshots(_load(directory, names, on_segment), len(names))
 
 
 def committed_snapshots(segments: Iterable[SegmentBytes], count: int) -> list[WalSnapshot]:
@@ -150,7 +153,9 @@ def repair(path: str, fd: int, end: int) -> None:
     _log.warning("repaired WAL file: %s was cut at offset %d; the original is %s", path, end, outcome)
 
 
-def _load(directory: str, names: list[SegmentName]) -> Iterator[SegmentBytes]:
-    for name in names:
+def _load(directory: str, names: list[SegmentName], on_segment: OnSegment | None) -> Iterator[SegmentBytes]:
+    for done, name in enumerate(names):
+        if on_segment is not None:
+            on_segment(done, len(names))
         path = os.path.join(directory, name.file_name())
         yield SegmentBytes(path, name.sequence, FileBytes(path))
