@@ -108,9 +108,7 @@ def make_options(
     ca, cert, key = ca or tls.get("cacert", ""), cert or tls.get("cert", ""), key or tls.get("key", "")
     is_insecure = tls.get("insecure-skip-tls-verify") in TRUE_TEXTS
     has_tls = bool(ca or cert or ssl_context) or is_insecure or tls.get("insecure-transport") == "false"
-    is_timeout_given = timeout is not Default.AUTO or "command-timeout" in settings
-    if timeout is Default.AUTO:
-        timeout = parse_nanoseconds(settings.get("command-timeout", f"{TIMEOUT_SECONDS_DEFAULT}s")) / 1e9
+    timeout, is_timeout_given = _choose_timeout(timeout, settings)
     domain = discovery_srv or settings.get("discovery-srv", "")
     service_name = discovery_srv_name or settings.get("discovery-srv-name", "")
     if insecure_discovery is Default.AUTO and "insecure-discovery" in settings:
@@ -143,6 +141,15 @@ def make_options(
         is_timeout_given=is_timeout_given,
         server_name=server_name,
     )
+
+
+def _choose_timeout(timeout: float | None | Default, settings: Mapping[str, str]) -> tuple[float | None, bool]:
+    """Return the timeout, and whether the user has given it."""
+    if timeout is not Default.AUTO:
+        return timeout, True
+    if "command-timeout" in settings:
+        return parse_nanoseconds(settings["command-timeout"]) / 1e9, True
+    return TIMEOUT_SECONDS_DEFAULT, False
 
 
 def _read_settings(
