@@ -35,8 +35,8 @@ PORTABLE = {
     """,
     "termios": "ECHO TCSAFLUSH tcgetattr tcsetattr",
     "time": """
-        gmtime localtime mktime monotonic monotonic_ns perf_counter perf_counter_ns sleep strftime strptime thread_time
-        time time_ns
+        gmtime localtime mktime monotonic monotonic_ns perf_counter perf_counter_ns process_time sleep strftime strptime
+        thread_time time time_ns
     """,
 }
 WINDOWS_ONLY = {("signal", "SIGBREAK")}
