@@ -37,7 +37,9 @@ NOT_SUPPORTED: Final = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP, errno.ENOT
 REFUSED: Final = (*NOT_SUPPORTED, errno.EPERM, errno.EACCES)
 # Linux has the same numbers on all processors.
 _F_OFD_SETLK: Final = 37
+_F_SETLEASE: Final = 1024
 _F_SETPIPE_SZ: Final = 1031
+_F_SETSIG: Final = 10
 _MADV_NORMAL: Final = 0
 _MADV_RANDOM: Final = 1
 _POSIX_FADV_WILLNEED: Final = 3
@@ -116,6 +118,22 @@ def advise_maps(fd: int, *, is_random: bool) -> bool:
         if madvise(start, end - start, _MADV_RANDOM if is_random else _MADV_NORMAL):
             return False
     return bool(lines)
+
+
+def is_last_use(fd: int) -> bool:
+    """Return whether it is certain that a file has no name, and is open nowhere else. The fallback is never certain."""
+    if not IS_LINUX:
+        return False
+    try:
+        if os.fstat(fd).st_nlink:
+            return False
+        # An open during the lease sends a signal, and the default one would end the process.
+        fcntl.fcntl(fd, _F_SETSIG, signal.SIGURG)
+        fcntl.fcntl(fd, _F_SETLEASE, fcntl.F_WRLCK)  # refused if the file is open elsewhere
+        fcntl.fcntl(fd, _F_SETLEASE, fcntl.F_UNLCK)
+    except OSError:
+        return False
+    return True
 
 
 def enlarge_pipe(fd: int, size_bytes: int) -> None:

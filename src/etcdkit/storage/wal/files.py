@@ -21,6 +21,8 @@ from etcdkit.base.invariant import StorageError
 
 FILE_MODE = 0o600
 DIRECTORY_MODE = 0o700
+# On a file system that discards freed blocks at once, a sync waits about 0.6 ms for each MB that is being freed.
+FREED_BYTES_MAX = 4 << 20
 
 # Errors that mean that sync_file_range is not possible here, which is harmless. ESPIPE: the file has no offsets.
 _CANNOT_BEGIN = (*system.REFUSED, errno.ESPIPE)
@@ -151,7 +153,18 @@ def purge_files(
                 if not try_lock(fd):
                     break
                 os.unlink(path)
+                _free_in_steps(fd, directory)
             finally:
                 os.close(fd)
             removed.append(name)
     return removed
+
+
+def _free_in_steps(fd: int, directory: str) -> None:
+    """Shrink a removed file, so that syncs of the WAL can pass between the steps. Closing it frees the rest."""
+    size = os.fstat(fd).st_size
+    if size <= FREED_BYTES_MAX or not system.is_last_use(fd):
+        return
+    base_files.sync_directory(directory)  # otherwise a power failure could bring back the name of a shortened file
+    for remaining in range(size - FREED_BYTES_MAX, 0, -FREED_BYTES_MAX):
+        os.ftruncate(fd, remaining)

@@ -103,6 +103,36 @@ def test_purging_removes_the_oldest_and_stops_at_a_locked_one(tmp_path: Path) ->
     assert (tmp_path / "0.tmp").exists()
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells whether a file is open elsewhere")
+def test_a_purged_file_is_freed_in_steps_after_its_name_is_gone_for_good(tmp_path, monkeypatch):
+    (tmp_path / "0.wal").write_bytes(bytes(3 * files.FREED_BYTES_MAX + 1))
+    steps, truncate = [], os.ftruncate
+
+    def note_truncation(fd, size):
+        steps.append(size)
+        truncate(fd, size)
+
+    monkeypatch.setattr(os, "ftruncate", note_truncation)
+    monkeypatch.setattr(files.base_files, "sync_directory", lambda path: steps.append(os.listdir(path)))
+
+    assert files.purge_files(str(tmp_path), ".wal", 0) == ["0.wal"]
+    assert steps == [[], 2 * files.FREED_BYTES_MAX + 1, files.FREED_BYTES_MAX + 1, 1]
+
+
+def test_a_purged_file_stays_whole_for_its_readers_and_its_other_names(tmp_path):
+    content = os.urandom(2 * files.FREED_BYTES_MAX)
+    for name in ("0.wal", "1.wal", "target"):
+        (tmp_path / name).write_bytes(content)
+    (tmp_path / "backup").hardlink_to(tmp_path / "1.wal")
+    (tmp_path / "2.wal").symlink_to(tmp_path / "target")
+
+    with (tmp_path / "0.wal").open("rb") as reader:
+        assert files.purge_files(str(tmp_path), ".wal", 0) == ["0.wal", "1.wal", "2.wal"]
+
+        assert reader.read() == content
+    assert (tmp_path / "backup").read_bytes() == (tmp_path / "target").read_bytes() == content
+
+
 def test_to_begin_to_write_may_be_impossible_but_does_not_fail_in_silence(tmp_path: Path) -> None:
     reading, writing = os.pipe()
     try:
