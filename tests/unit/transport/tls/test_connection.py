@@ -99,6 +99,8 @@ def test_a_paused_reader_is_given_nothing_and_loses_nothing(tmp_path: Path) -> N
             await client.wait_received(1)
             client.transport.pause_reading()
             assert not client.transport.is_reading()
+            # Otherwise the kernel may take all of it.
+            made.served[0].transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 17)
             made.served[0].transport.write(LARGE)
 
             # The sender is told to wait, for nobody reads.
