@@ -23,6 +23,7 @@ from http import HTTPStatus
 from typing import Any, Final, TypeVar, cast
 from urllib.parse import SplitResult, unquote, urlsplit
 
+from etcdkit.base import system
 from etcdkit.base.urls import SOCKET_SCHEMES, Url, join_host_port
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.http1.client import IdleConnections, IncomingAnswer
@@ -36,6 +37,8 @@ __all__ = ["HttpAnswer", "HttpFailed", "connect", "fetch", "server_of", "split_u
 # Enough for a thousand members with long URLs; other responses (hashes, leases) have a few hundred bytes.
 BODY_BYTES_MAX: Final = 1024 * 1024
 PORTS: Final = {"http": 80, "https": 443}
+# As Go's members. A request may wait for minutes, and a firewall may drop its silent connection without a word.
+KEEPALIVE_SECONDS: Final = 30
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 
@@ -108,7 +111,10 @@ async def connect(
         if url.is_socket:
             return (await asyncio.get_running_loop().create_unix_connection(make, url.address))[1]
         local_address = tls.local_address if tls else None
-        return (await connect_tcp(make, url.hostname, int(url.port), local_address, tcp_seconds=tcp_seconds))[1]
+        transport, made = await connect_tcp(make, url.hostname, int(url.port), local_address, tcp_seconds=tcp_seconds)
+        if (sock := transport.get_extra_info("socket")) is not None:  # None if it is closed already
+            system.set_keepalive(sock, KEEPALIVE_SECONDS)
+        return made
 
     if not url.is_secure:
         async with asyncio.timeout(dial_seconds):

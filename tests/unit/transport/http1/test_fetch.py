@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
+import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 
 import pytest
 
 from etcdkit.base.urls import Url
-from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, connect, fetch
+from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, connect, fetch, server_of, split_url
 from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.transport.echo_server import running_server
@@ -215,3 +216,17 @@ def test_tcp_and_unix_sockets_are_reached(tmp_path: Path, monkeypatch: pytest.Mo
 def test_a_secure_url_is_never_dialled_in_plain(scheme: str) -> None:
     with pytest.raises(ConnectionError, match="TLS"):
         asyncio.run(connect(Url(scheme, "127.0.0.1:1", ""), asyncio.Protocol, tls=None))
+
+
+def test_a_connection_has_tcp_keep_alive():
+    class Options(asyncio.Protocol):
+        def connection_made(self, transport):
+            self.transport = transport
+
+    async def scenario(port):
+        made = await connect(server_of(split_url(f"http://127.0.0.1:{port}")), Options, tls=None)
+        with contextlib.closing(made.transport):
+            return made.transport.get_extra_info("socket").getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        assert asyncio.run(scenario(listener.getsockname()[1]))
