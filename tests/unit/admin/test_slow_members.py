@@ -12,7 +12,7 @@ from etcdkit.admin.doctor import diagnosis, probes
 from etcdkit.admin.doctor.facts import ClusterFacts, MemberFacts
 from etcdkit.admin.doctor.survey import HASH_STEPS_METRIC, Survey
 from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, parse_metrics
-from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
+from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
 from etcdkit.cli.etcdctl.main import run
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdServer
@@ -24,15 +24,26 @@ TIMEOUT_SECONDS = 5.0
 
 
 @pytest.mark.parametrize(
-    ("hangs_at", "limits_hashes", "expected_seconds"),
-    [(2 * HOUR, False, HOUR), (100, False, 105), (None, False, 5), (2 * HOUR, True, 5)],
-    ids=["slow", "hanging", "no metrics", "a given timeout"],
+    ("hangs_at", "cut_at", "limits_hashes", "expected_seconds"),
+    [
+        (2 * HOUR, None, False, HOUR),
+        (100, None, False, 105),
+        (None, None, False, 5),
+        (2 * HOUR, None, True, 5),
+        (2 * HOUR, 60, False, 65),
+    ],
+    ids=["slow", "hanging", "no metrics", "a given timeout", "a proxy cuts the call"],
 )
-def test_doctor_waits_for_a_hash_that_advances(monkeypatch, hangs_at, limits_hashes, expected_seconds):
-    async def hash_kv(revision, timeout=TIMEOUT_SECONDS):
-        await asyncio.sleep(timeout or HOUR)
-        if timeout:
-            raise EtcdError("context deadline exceeded", DEADLINE_EXCEEDED)
+def test_doctor_waits_for_a_hash_that_advances(monkeypatch, hangs_at, cut_at, limits_hashes, expected_seconds):
+    async def hash_kv(revision):
+        await asyncio.sleep(TIMEOUT_SECONDS)
+        raise EtcdError("context deadline exceeded", DEADLINE_EXCEEDED)
+
+    async def call(target, request, timeout):
+        assert timeout is None and not target.repeatable
+        await asyncio.sleep(cut_at or HOUR)
+        if cut_at:
+            raise EtcdError("error reading from server: EOF", UNAVAILABLE)
         return rpc.HashKVResponse(hash=9, hash_revision=1)
 
     def read_metrics(*arguments):
@@ -41,7 +52,7 @@ def test_doctor_waits_for_a_hash_that_advances(monkeypatch, hangs_at, limits_has
         return {HASH_STEPS_METRIC: {"": min(asyncio.get_running_loop().time(), hangs_at)}}, None
 
     monkeypatch.setattr(probes, "read_metrics", read_metrics)
-    client = SimpleNamespace(maintenance=SimpleNamespace(hash_kv=hash_kv))
+    client = SimpleNamespace(call=call, maintenance=SimpleNamespace(hash_kv=hash_kv))
     access = SimpleNamespace(
         command_seconds=TIMEOUT_SECONDS, ssl_context=lambda: None, make_async_client=lambda *_, **__: client
     )

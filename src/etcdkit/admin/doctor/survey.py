@@ -22,7 +22,7 @@ from etcdkit.admin.doctor.split_brain import read_logs
 from etcdkit.admin.errors import ClusterRefused
 from etcdkit.admin.member_metrics import NoMetrics
 from etcdkit.base.certificate_expiry import find_first_expiry
-from etcdkit.base.errors import DEADLINE_EXCEEDED, AuthFailed, EtcdError, PermissionDenied, UserEmpty
+from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, AuthFailed, EtcdError, PermissionDenied, UserEmpty
 from etcdkit.base.ids import format_id
 from etcdkit.base.patience import wait_patiently
 from etcdkit.base.quorum_advice import CHOOSE_CLUSTER
@@ -41,6 +41,8 @@ AnswerT = TypeVar("AnswerT", bound=Answer)
 
 EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
 HASH_STEPS_METRIC: Final = "etcdkit_hash_steps_total"
+# Each retry would begin the hash anew, and its steps would count as progress.
+_HASH_ONCE: Final = method.Method(method.MAINTENANCE_HASH_KV.path, rpc.HashKVResponse, repeatable=False)
 # So many requests go through the log of each voter, so that an idle one has recent syncs, too.
 SYNC_PROBES: Final = 6
 # If the members list different roles, they are asked again: one may not have applied a promotion yet.
@@ -297,13 +299,17 @@ class Survey:
 
     async def _wait_hash(self, endpoint: str, revision: int) -> rpc.HashKVResponse:
         """A hash reads the whole store, so the default timeout counts only the time without progress."""
-        hash_kv, seconds = self._client(endpoint).maintenance.hash_kv, self._access.command_seconds
-        if self._limits_hashes:
-            return await hash_kv(revision)
-        try:
-            return await wait_patiently(hash_kv(revision, timeout=None), partial(self._read_steps, endpoint), seconds)
-        except TimeoutError:
-            raise EtcdError(f"no answer and no sign of progress for {seconds:g} s", DEADLINE_EXCEEDED) from None
+        client, seconds = self._client(endpoint), self._access.command_seconds
+        if not self._limits_hashes:
+            attempt = client.call(_HASH_ONCE, rpc.HashKVRequest(revision=revision), None)
+            try:
+                return await wait_patiently(attempt, partial(self._read_steps, endpoint), seconds)
+            except TimeoutError:
+                raise EtcdError(f"no answer and no sign of progress for {seconds:g} s", DEADLINE_EXCEEDED) from None
+            except EtcdError as error:
+                if error.code != UNAVAILABLE:  # after a broken connection, retries get the usual timeout
+                    raise
+        return await client.maintenance.hash_kv(revision)
 
     async def _read_steps(self, endpoint: str) -> float | None:
         seconds = self._access.command_seconds
