@@ -1,7 +1,7 @@
 """Checks what clients may expect of leases, with virtual time.
 
     kept       a lease whose grant or renewal was confirmed lives at least its TTL from the moment the client asked
-    ended      once the revocation was confirmed, no renewal is
+    ended      once the revocation was confirmed, no renewal is, except by a replaced leader
     known      a renewal or a query finds no lease only if the lease was revoked, or its time was up
 
 The clocks of members differ, so the TTL is measured by the fastest one allowed. A leader that was replaced may renew
@@ -25,6 +25,7 @@ def check_leases(
     *,
     skew: float,
     election_seconds: Sequence[float] = (1.0,),
+    is_from_replaced_leader: Callable[[ClientOperation], bool] = lambda operation: False,
 ) -> list[str]:
     """Return the faults.
 
@@ -43,7 +44,8 @@ def check_leases(
         if not isinstance(request, Renew | LeaseGrant):
             continue
         ended = ended_at.get(request.lease)
-        if isinstance(request, Renew) and ended is not None and ended < operation.invoked:
+        is_after_end = isinstance(request, Renew) and ended is not None and ended < operation.invoked
+        if is_after_end and not is_from_replaced_leader(operation):
             faults.append(f"renewed after its end: {operation}")
         time, expected = expired_at.get(request.lease), find_end(operation)
         if time is not None and time < expected:

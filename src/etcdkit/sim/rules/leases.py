@@ -78,7 +78,7 @@ class LeaseRules:
             member.fail(f"renews lease {lease_id} to {lease.deadline - now:.3f} s; it had {deadline - now:.3f} s")
         late_seconds, self._renewed_in_event = self._find_lateness(), self._schedule.number
         self._promises.renewals[lease_id].append(
-            BackedRenewal(self._schedule.now, member.raft.term, ttl - late_seconds)
+            BackedRenewal(self._schedule.now, member.raft.term, ttl - late_seconds, member.is_replaced)
         )
         member.give(MemberAction.KEEP_ALIVE)
         if member.is_replaced:

@@ -6,11 +6,14 @@ import math
 from collections import defaultdict
 from typing import NamedTuple
 
+from etcdkit.sim.requests import ClientOperation, Renew
+
 
 class BackedRenewal(NamedTuple):
     time: float
     term: int
     ttl: float  # what the leader's last confirmation allows it to promise
+    is_by_replaced_leader: bool
 
 
 class LeasePromises:
@@ -24,6 +27,14 @@ class LeasePromises:
     def add(self, lease: int, term: int, end: float) -> None:
         ends = self._ends[lease]
         ends[term] = max(ends.get(term, end), end)
+
+    def is_from_replaced_leader(self, operation: ClientOperation) -> bool:
+        """Return whether a replaced leader has renewed the lease of this keep-alive while its client waited."""
+        assert isinstance(operation.request, Renew)
+        return any(
+            renewal.is_by_replaced_leader and operation.asked_at <= renewal.time <= operation.answered_at
+            for renewal in self.renewals[operation.request.lease]
+        )
 
     def find_end(self, lease: int, term: int) -> float:
         """Return until when the leader of `term` must keep a lease. It cannot know what later leaders promise."""
