@@ -61,7 +61,7 @@ SCALES: Final = (
     FULL,
     Scale(name="8gb", pods=630_000, updates_per_second=300),
 )
-# A round takes about an hour for each server.
+# These run only the main steps, for one round.
 LARGEST_SCALES: Final = (
     Scale(name="16gb", pods=1_260_000, updates_per_second=300),
     Scale(name="10m", pods=10_000_000, updates_per_second=300, pod_bytes=(50, 150), events_per_pod=0),
