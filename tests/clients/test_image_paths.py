@@ -66,23 +66,23 @@ CASES = {
     "an empty default beside upstream's volume": Case(
         volumes=UPSTREAM, folders=DEFAULT, working_dir=UPSTREAM, default=DEFAULT
     ),
-    "a volume as the working directory": Case(started_in="/work", volumes="/work", default="/work/x.etcd"),
-    "it gives way to upstream's": Case(started_in="/work", volumes=f"/work {UPSTREAM}", default=IN_UPSTREAM),
-    "it gives way to ours": Case(started_in="/work", volumes=f"/work {STATE}", default=DEFAULT),
-    "a working directory without a volume": Case(started_in="/work", default=DEFAULT),
+    "a volume as the working directory": Case(started_in="/site", volumes="/site", default="/site/x.etcd"),
+    "it gives way to upstream's": Case(started_in="/site", volumes=f"/site {UPSTREAM}", default=IN_UPSTREAM),
+    "it gives way to ours": Case(started_in="/site", volumes=f"/site {STATE}", default=DEFAULT),
+    "a working directory without a volume": Case(started_in="/site", default=DEFAULT),
     "our volume as the working directory": Case(WITH_FILE, started_in=STATE, volumes=STATE, default=DEFAULT),
     # Data comes first. The first five rows give the order of its places.
     "data in the default": Case(
-        started_in="/work", data=f"{DEFAULT} {IN_UPSTREAM}", default=DEFAULT, warned_of=IN_UPSTREAM
+        started_in="/site", data=f"{DEFAULT} {IN_UPSTREAM}", default=DEFAULT, warned_of=IN_UPSTREAM
     ),
     "data in upstream's directory": Case(
-        started_in="/work", data=f"{IN_UPSTREAM} /work/x.etcd", default=IN_UPSTREAM, warned_of="/work/x.etcd"
+        started_in="/site", data=f"{IN_UPSTREAM} /site/x.etcd", default=IN_UPSTREAM, warned_of="/site/x.etcd"
     ),
     "data in the working directory": Case(
-        started_in="/work", data="/work/x.etcd /x.etcd", default="/work/x.etcd", warned_of="/x.etcd"
+        started_in="/site", data="/site/x.etcd /x.etcd", default="/site/x.etcd", warned_of="/x.etcd"
     ),
-    "data in the root": Case(started_in="/work", data=f"/x.etcd {IN_STATE}", default="/x.etcd", warned_of=IN_STATE),
-    "data in our volume": Case(started_in="/work", volumes=UPSTREAM, folders=DEFAULT, data=IN_STATE, default=IN_STATE),
+    "data in the root": Case(started_in="/site", data=f"/x.etcd {IN_STATE}", default="/x.etcd", warned_of=IN_STATE),
+    "data in our volume": Case(started_in="/site", volumes=UPSTREAM, folders=DEFAULT, data=IN_STATE, default=IN_STATE),
     "data that is found twice": Case(data="/x.etcd", default="/x.etcd"),
     "a locked folder may have data": Case(folders=DEFAULT, locked="/x.etcd", default="/x.etcd"),
     "a flag names the member": Case("etcd --name=y", data="/x.etcd /y.etcd", default="/y.etcd"),
@@ -92,7 +92,7 @@ CASES = {
     "a file": Case(WITH_FILE, default=DEFAULT),
     "a file, and upstream's volume": Case(WITH_FILE, volumes=UPSTREAM, working_dir=UPSTREAM, default=IN_UPSTREAM),
     "a file, and three volumes": Case(
-        WITH_FILE, started_in="/work", volumes=f"/work {STATE} {UPSTREAM}", default="/work/x.etcd"
+        WITH_FILE, started_in="/site", volumes=f"/site {STATE} {UPSTREAM}", default="/site/x.etcd"
     ),
     "a file, and data in two places": Case(WITH_FILE, data=f"/x.etcd {DEFAULT}", default="/x.etcd", warned_of=DEFAULT),
     "a file by a variable": Case(
@@ -123,7 +123,7 @@ CASES = {
         "etcd --data-dir=data", started_in=UPSTREAM, data="/data", working_dir="/"
     ),
     "a data-dir in a chosen working directory": Case(
-        "etcd --data-dir=data", started_in="/work", data=f"{UPSTREAM}/data"
+        "etcd --data-dir=data", started_in="/site", data=f"{UPSTREAM}/data"
     ),
     "certificates below the root": Case(
         "etcd --data-dir=/data --cert-file=pki/a.pem", volumes=UPSTREAM, folders="/pki"
@@ -173,7 +173,7 @@ CASES = {
     ),
     "as much of a path is in both": Case("etcdutl defrag --data-dir=a/b", volumes=UPSTREAM, folders=f"/a {UPSTREAM}/a"),
     "a tool in a shell": Case("PWD=/ etcdctl snapshot save new.db", volumes=UPSTREAM),
-    "a tool in a chosen working directory": Case("etcdctl snapshot save new.db", started_in="/work", volumes=UPSTREAM),
+    "a tool in a chosen working directory": Case("etcdctl snapshot save new.db", started_in="/site", volumes=UPSTREAM),
     "the version": Case("etcd --version", volumes="/old", data="/old"),
     "a proxy": Case("etcd gateway start", volumes=UPSTREAM, data=UPSTREAM, working_dir=UPSTREAM),
 }
