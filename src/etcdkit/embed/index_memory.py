@@ -6,7 +6,6 @@ The index holds committed writes, so it cannot wait for the memory budget. The r
 from __future__ import annotations
 
 import asyncio
-import itertools
 import logging
 import sys
 from typing import Final
@@ -14,12 +13,11 @@ from typing import Final
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.server import Server
-from etcdkit.state.mvcc.index import SHARDS, Shard
+from etcdkit.state.mvcc.index import Index
 
 # The object headers of a key and of its history, the allocator's rounding, and a place in the sorted list.
 KEY_OVERHEAD_BYTES: Final = 105
-# One shard is measured at a time, which takes a few milliseconds with a million keys.
-SHARD_PAUSE_SECONDS: Final = 0.5
+PAUSE_SECONDS: Final = 0.5
 # The warning ends below this share of the limit, so that each compaction does not cause a new one.
 RECOVERED_SHARE: Final = 0.9
 TOO_LITTLE: Final = (
@@ -29,9 +27,8 @@ TOO_LITTLE: Final = (
 ENOUGH: Final = "the key index and the memory budget fit into the memory limit again"
 
 
-def estimate_bytes(shard: Shard) -> int:
-    content_bytes = sum(map(len, shard)) + sum(map(len, shard.values()))
-    return sys.getsizeof(shard) + content_bytes + len(shard) * KEY_OVERHEAD_BYTES
+def estimate_bytes(index: Index) -> int:
+    return sum(map(sys.getsizeof, index.histories)) + index.content_bytes + len(index.order) * KEY_OVERHEAD_BYTES
 
 
 class Headroom:
@@ -61,9 +58,7 @@ async def measure_index(server: Server) -> None:
     reserve = server.budget.reserve
     headroom = Headroom(server.log, reserve.plan)
     server.metrics.memory_limit_bytes = reserve.plan.limit_bytes or 0
-    sizes = [0] * SHARDS
-    for number in itertools.cycle(range(SHARDS)):
-        sizes[number] = estimate_bytes(server.store.index_shards[number])
-        server.metrics.key_index_bytes = reserve.index_bytes = sum(sizes)
-        headroom.update(sum(sizes))
-        await asyncio.sleep(SHARD_PAUSE_SECONDS)
+    while True:
+        server.metrics.key_index_bytes = reserve.index_bytes = estimate_bytes(server.store.index)
+        headroom.update(reserve.index_bytes)
+        await asyncio.sleep(PAUSE_SECONDS)

@@ -28,7 +28,7 @@ def test_the_estimate_is_near_what_python_allocates(keys, key_bytes, versions):
     finally:
         tracemalloc.stop()
 
-    assert sum(map(estimate_bytes, index.histories)) == pytest.approx(allocated, rel=0.2)
+    assert estimate_bytes(index) == pytest.approx(allocated, rel=0.2)
 
 
 @pytest.mark.parametrize(("limit", "expected"), [(512 * MIB, [(177, TOO_LITTLE), (124, ENOUGH)] * 2), (None, [])])

@@ -72,7 +72,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcdkit_memory_budget_waits_total", "counter", "Times that a call had to wait for the budget.", lambda s: {(pool.kind,): pool.waited_total for pool in s.budget.pools}, ("kind",)),
     Family("etcdkit_memory_budget_ended_streams_total", "counter", "Streams ended because they were `stalled`, or the budget was `exhausted`.", lambda s: {("stalled",): s.budget.stalls.ended_total, ("exhausted",): sum(pool.shed_total for pool in s.budget.pools)}, ("reason",)),
     Family("etcdkit_memory_budget_largest_client_bytes", "gauge", "Bytes of the client address that holds most; only while a part of the budget is over half full.", lambda s: {(address,): size for address, size in s.budget.rank_clients()[:1]}, ("client",)),
-    Family("etcdkit_key_index_bytes", "gauge", "Estimated memory of the key index. It lags by up to 32 seconds, also after a start.", lambda s: s.metrics.key_index_bytes),
+    Family("etcdkit_key_index_bytes", "gauge", "Estimated memory of the key index.", lambda s: s.metrics.key_index_bytes),
     Family("etcdkit_memory_limit_bytes", "gauge", "Memory limit of the member's cgroup at its start; 0 if none is visible.", lambda s: s.metrics.memory_limit_bytes),
     Family("etcdkit_self_repairs_total", "counter", "Repairs of corrupt or lost files in this data directory, including those before the last start.", lambda s: s.metrics.self_repairs_total),
     Family("etcdkit_self_repair_last_timestamp_seconds", "gauge", "Unix time of the last such repair; 0 if there was none.", lambda s: s.metrics.self_repair_last_seconds),

@@ -18,6 +18,7 @@ Upstream: mvcc/index.go.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from time import sleep
 from typing import Final, TypeVar
 
 from etcdkit.base.invariant import InvariantError
@@ -67,7 +68,7 @@ def shard_of(shards: list[dict[bytes, Value]], key: bytes) -> dict[bytes, Value]
 class Index:
     """key -> revisions."""
 
-    __slots__ = ("histories", "order", "dead", "created", "deleted", "revision")
+    __slots__ = ("histories", "order", "dead", "created", "deleted", "revision", "content_bytes")
 
     def __init__(self) -> None:
         self.histories: list[Shard] = make_shards()
@@ -76,6 +77,7 @@ class Index:
         self.created = RecentKeys()
         self.deleted = RecentKeys()
         self.revision = 0  # Invariant: no record has a higher main revision.
+        self.content_bytes = 0  # Invariant: the length of all keys and histories. To add it up would take seconds.
 
     def __len__(self) -> int:
         """Return how many keys exist now."""
@@ -86,10 +88,12 @@ class Index:
     def put(self, key: bytes, record: bytes, main: int) -> tuple[int, int]:
         """Add a put of main revision `main`; return (created, version) of the key from now on."""
         self.revision = main
+        self.content_bytes += RECORD_BYTES
         histories = shard_of(self.histories, key)
         history = histories.get(key)
         if history is None:
             histories[key] = record
+            self.content_bytes += len(key)
             self.order.add(key)
             self.created.add(key, main)
             return main, 1
@@ -99,6 +103,7 @@ class Index:
             grown += history
             grown += record
             histories[key] = grown
+            self.content_bytes += HEAD_BYTES
             return created, 2
         if history[LAST_KIND] == TOMBSTONE:
             self.dead.remove(key)
@@ -116,9 +121,11 @@ class Index:
         history = histories[key]
         if type(history) is bytes:
             history = histories[key] = key_history.widen(history)
+            self.content_bytes += HEAD_BYTES
         elif history[LAST_KIND] == TOMBSTONE:
             raise InvariantError(f"deleting {key!r}, which is deleted already")
         history += record
+        self.content_bytes += RECORD_BYTES
         self.dead.add(key)
         self.revision = main_of(record)
         self.deleted.add(key, self.revision)
@@ -234,28 +241,43 @@ class Index:
         """Remove the records of one key that compaction at `main` makes unreadable, at most `limit`; return them."""
         histories = shard_of(self.histories, key)
         history = histories[key]
+        self.content_bytes -= len(history)
         left, dropped = key_history.compact(history, bound, main, limit)
         if left is None:
+            self.content_bytes -= len(key)
             self.dead.remove(key)
             self.order.remove(key)
             del histories[key]
-        elif left is not history:
+        else:
+            self.content_bytes += len(left)
             histories[key] = left
         return dropped
 
     # -- restart
 
-    def load(self, histories: list[Shard], dead: list[list[bytes]], revision: int) -> None:
-        """Take over what was read from disk: `dead` has the deleted keys of each shard, `revision` is the newest."""
+    def load(self, histories: list[Shard], revision: int) -> None:
+        """Take over what was read from disk; `revision` is the newest. It may run on a thread."""
         self.created, self.deleted = RecentKeys(revision), RecentKeys(revision)
         self.histories, self.revision = histories, revision
         self.order = KeyOrder(histories)
-        self.dead = KeyOrder(dead)
+        self.dead = KeyOrder([self._scan_loaded(shard) for shard in histories])
+
+    def _scan_loaded(self, shard: Shard) -> list[bytes]:
+        """Count the size of a shard, and return its deleted keys."""
+        if len(shard) > WALK_KEYS:
+            sleep(0)  # compiled code never gives up the interpreter lock by itself
+        deleted = []
+        for key, history in shard.items():
+            self.content_bytes += len(key) + len(history)
+            if key_history.is_deleted(history):
+                deleted.append(key)
+        return deleted
 
     def swap(self, other: Index) -> None:
         """Exchange the content with another index. Walks in progress continue in the new content."""
         self.histories, other.histories = other.histories, self.histories
         self.revision, other.revision = other.revision, self.revision
+        self.content_bytes, other.content_bytes = other.content_bytes, self.content_bytes
         self.order, other.order = other.order, self.order
         self.dead, other.dead = other.dead, self.dead
         self.created, other.created = other.created, self.created
@@ -263,6 +285,7 @@ class Index:
 
     def free_steps(self) -> Iterator[None]:
         """Free the memory of an index that is no longer used, yielding between slices."""
+        self.content_bytes = 0
         for shard in self.histories:
             if len(shard) > WALK_KEYS:
                 yield None
@@ -279,5 +302,8 @@ class Index:
         dead = [key for key in ordered if self.is_deleted(key)]
         if dead != self.dead.between(b"", None):
             raise InvariantError(f"{len(dead)} keys are deleted, dead has {len(self.dead)}")
+        content_bytes = sum([len(key) + len(self.history_of(key)) for key in ordered])
+        if content_bytes != self.content_bytes:
+            raise InvariantError(f"keys and histories have {content_bytes} bytes, not {self.content_bytes}")
         for key in ordered:
             key_history.check_history(self.history_of(key))

@@ -15,14 +15,13 @@ from __future__ import annotations
 import gc
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from time import sleep
 
 from google.protobuf.message import DecodeError
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.state.mvcc import key_history
-from etcdkit.state.mvcc.index import WALK_KEYS, Index, Shard, make_shards, shard_of
+from etcdkit.state.mvcc.index import Index, Shard, make_shards, shard_of
 from etcdkit.state.mvcc.key_history import main_of
 from etcdkit.state.mvcc.key_value import key_of
 from etcdkit.storage.backend.reader import BackendReader
@@ -96,14 +95,8 @@ def _read_records(records: Records, index: Index, lease_of: LeaseOf) -> int:
             _take(histories, lease_of, record, stored)
         if items:
             newest = main_of(items[-1][0])
-    index.load(histories, [_find_deleted(shard) for shard in histories], newest)
+    index.load(histories, newest)
     return newest
-
-
-def _find_deleted(shard: Shard) -> list[bytes]:
-    if len(shard) > WALK_KEYS:
-        sleep(0)  # compiled code never gives up the interpreter lock by itself
-    return [key for key, history in shard.items() if key_history.is_deleted(history)]
 
 
 def _take(shards: list[Shard], lease_of: LeaseOf, record: bytes, stored: bytes) -> None:

@@ -37,7 +37,7 @@ from etcdkit.state.mvcc.change import Change
 from etcdkit.state.mvcc.compaction import Compaction
 from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_steps
 from etcdkit.state.mvcc.history import find_change, read_changes, read_slices
-from etcdkit.state.mvcc.index import Shard, shard_of
+from etcdkit.state.mvcc.index import Index, shard_of
 from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.state.mvcc.read_view import ReadView
 from etcdkit.state.mvcc.txn_plan import TxnPlan, read_all
@@ -97,8 +97,8 @@ class Store:
         return len(self._keyspace.index)
 
     @property
-    def index_shards(self) -> list[Shard]:
-        return self._keyspace.index.histories
+    def index(self) -> Index:
+        return self._keyspace.index
 
     # -- writes
 

@@ -41,7 +41,7 @@ def test_requests_do_not_look_up_a_run_of_deleted_keys(tmp_path):
         for number in range(3000):
             store.put(b"%04d" % number, b"")
         store.apply_delete_range(DeleteRangeRequest(key=b"0", range_end=b"2999"))
-        store.index_shards[:] = map(CountingShard, store.index_shards)
+        store.index.histories[:] = map(CountingShard, store.index.histories)
 
         store.range(RangeRequest(**QUEUE, limit=1))
         store.range(RangeRequest(**QUEUE, limit=1, sort_order="ASCEND", sort_target="CREATE"))

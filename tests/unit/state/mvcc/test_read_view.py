@@ -94,7 +94,7 @@ def test_a_deleted_key_is_looked_up_once(tmp_path, options):
 
     with open_store(tmp_path) as store:
         fill_queue(store)
-        store.index_shards[:] = map(CountingShard, store.index_shards)
+        store.index.histories[:] = map(CountingShard, store.index.histories)
 
         store.range(RangeRequest(key=b"0", range_end=b"1", **options))
 
