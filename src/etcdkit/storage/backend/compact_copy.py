@@ -36,13 +36,11 @@ class CopyUnavailable(Exception):
 
 def verify_store(reader: BackendReader) -> None:
     """Check records and lookups. Raise StoreDamaged."""
-    reader.verify()
     version, txn = reader.version, reader.txn
-    databases = [*version.dbs, version.checksums_db] if version.has_checksums else version.dbs
     try:
-        for db in databases:
-            with txn.cursor(db) as cursor:
-                found = sum(txn.get(key, None, db) is not None for key in cursor.iternext(True, False))
+        for _, db, chunks in reader.list_databases():
+            # In the same pass: a large store would have left the page cache before a second one.
+            found = sum(txn.get(key, None, db) is not None for chunk in chunks for key, _ in chunk)
             expected = txn.stat(db)["entries"]
             if found != expected:
                 raise version.damaged(f"lookups find {found} of {expected} records")

@@ -14,6 +14,7 @@ import lmdb
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.buffer import Table, items_between
+from etcdkit.storage.backend.checksums.blocks import DATABASE
 from etcdkit.storage.backend.checksums.verifier import RangeVerifier, Verifier
 from etcdkit.storage.backend.chunks import note_large_records, take_chunk
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
@@ -75,6 +76,16 @@ class BackendReader:
         except LMDB_DAMAGE as error:
             raise self.version.damaged(str(error)) from error
 
+    def list_databases(self) -> list[tuple[bytes, Any, Iterator[list[Item]]]]:
+        """Return the name, the handle and the stored items of each LMDB database: the buckets, and the checksums."""
+        databases = [
+            (buckets.NAMES[bucket], self.dbs[bucket], self.iterate_stored(bucket, b"", None, CHUNK_ITEMS))
+            for bucket in buckets.ALL
+        ]
+        if self.version.has_checksums:
+            databases.append((DATABASE, self.version.checksums_db, self._iterate_checksums()))
+        return databases
+
     def verify_steps(self, which: Iterable[Bucket] = buckets.ALL) -> Generator[bool, None, None]:
         """Read whole buckets, only to find damage. Yield True after each chunk."""
         for bucket in which if self.verifier is not None else ():
@@ -89,6 +100,15 @@ class BackendReader:
     def close(self) -> None:
         """End the read transaction."""
         self.txn.abort()
+
+    def _iterate_checksums(self) -> Iterator[list[Item]]:
+        try:
+            with self.txn.cursor(self.version.checksums_db) as cursor:
+                items = cursor.iternext()
+                while chunk := take_chunk(items, CHUNK_ITEMS):
+                    yield chunk
+        except LMDB_DAMAGE as error:
+            raise self.version.damaged(str(error)) from error
 
     def _real_items(self, bucket: Bucket) -> list[Item]:
         return [real_item(*item) for chunk in self.iterate_stored(bucket, b"", None, CHUNK_ITEMS) for item in chunk]

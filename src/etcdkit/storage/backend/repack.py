@@ -15,13 +15,11 @@ from typing import Any, Final
 import lmdb
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.checksums.blocks import DATABASE
-from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.compact_copy import verify_store
-from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
+from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.map_size import choose_map_bytes
 from etcdkit.storage.backend.pages.file_format import ENGINES, OWN_FORMAT
-from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item
+from etcdkit.storage.backend.reader import BackendReader, Item
 from etcdkit.storage.backend.store_version import StoreVersion, database_bytes
 from etcdkit.storage.maintenance_rules import check_copy
 from etcdkit.storage.schema import buckets
@@ -34,14 +32,8 @@ def write_copy(reader: BackendReader, version_path: Path) -> None:
     """Write the file of a new store version. Raise StoreDamaged, lmdb.Error or OSError."""
     version = reader.version
     version.slack.measure(reader.txn)
-    sources = [
-        (buckets.NAMES[bucket], version.dbs[bucket], reader.iterate_stored(bucket, b"", None, CHUNK_ITEMS))
-        for bucket in buckets.ALL
-    ]
-    if version.has_checksums:
-        sources.append((DATABASE, version.checksums_db, _iterate_checksums(reader)))
     with closing(_NewFile(version_path, version.packed_bytes(reader.txn))) as file:
-        for name, db, chunks in sources:
+        for name, db, chunks in reader.list_databases():
             added, expected = file.add_database(name, chunks), reader.txn.stat(db)["entries"]
             if added != expected:
                 raise version.damaged(f"{added} of {expected} records of {name.decode()} can be read in order")
@@ -57,16 +49,6 @@ def verify_copy(original: StoreVersion, version_path: Path) -> None:
             verify_store(reader)
     except StoreDamaged as error:
         raise StorageError(f"the records of {original.path} are intact, but their copy is not: {error.what}") from error
-
-
-def _iterate_checksums(reader: BackendReader) -> Iterator[list[Item]]:
-    try:
-        with reader.txn.cursor(reader.version.checksums_db) as cursor:
-            items = cursor.iternext()
-            while chunk := take_chunk(items, CHUNK_ITEMS):
-                yield chunk
-    except LMDB_DAMAGE as error:
-        raise reader.version.damaged(str(error)) from error
 
 
 class _NewFile:
