@@ -114,7 +114,7 @@ def test_a_file_that_the_log_does_not_note_is_none_of_it(tmp_path: Path) -> None
 def test_a_file_of_another_snapshot_does_not_help(tmp_path: Path) -> None:
     folders = prepare(tmp_path)
     received(folders, tmp_path, index=AT - 1, named=AT - 1)
-    with pytest.raises(StorageError, match="the entries between are gone"):
+    with pytest.raises(StorageError, match="a start needs the entries between"):
         plan_start(folders)
 
 

@@ -160,7 +160,7 @@ def _missing_database(facts: Facts) -> StartRefusal:
     if facts.unlinked_store:
         return refuse_lost_link(facts)
     if log.start.index > log.restore_index:
-        lack = f"the log begins after the snapshot at index {log.start.index}: the entries between are gone"
+        lack = f"the log begins after the snapshot at index {log.start.index}, and a start needs the entries between"
     elif log.id_file.import_digest and not (log.restore_index or log.id_file.has_unlogged_data):
         lack = f"{facts.data_dir.wal} continues an imported database, and may lack some of its keys"
     else:
