@@ -120,6 +120,14 @@ def advise_maps(fd: int, *, is_random: bool) -> bool:
     return bool(lines)
 
 
+def reopen_for_writing(fd: int) -> int | None:
+    """Return a new descriptor of an open file, which need not have a name. The fallback returns None."""
+    if IS_LINUX:
+        with suppress(OSError):
+            return os.open(f"/proc/self/fd/{fd}", os.O_RDWR | os.O_CLOEXEC)
+    return None
+
+
 def is_last_use(fd: int) -> bool:
     """Return whether it is certain that a file has no name, and is open nowhere else. The fallback is never certain."""
     if not IS_LINUX:

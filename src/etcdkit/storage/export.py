@@ -2,7 +2,8 @@
 
 Its argument is the stream's descriptor. After the start (backend.jobs.child_process):
 
-    parent   whether it wants the store's own format. It gets bbolt if LMDB cannot copy the pages.
+    parent   [is native, spool]  whether it wants the store's own format, and the descriptor of an empty file, if it
+                                 has one. It gets bbolt if LMDB cannot copy the pages.
     child    [size, is native]   so many bytes will come on the stream, and then their SHA-256
     child    "done"              everything is written
 
@@ -18,7 +19,6 @@ import io
 import os
 import select
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from contextlib import closing, suppress
@@ -32,6 +32,7 @@ from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.maintenance_rules import check_snapshot, check_spool
 from etcdkit.storage.schema import buckets
+from etcdkit.storage.wal.files import start_writing
 
 # The member shares the cores with this process and has priority.
 NICENESS: Final = 5
@@ -48,13 +49,14 @@ POLL_MILLISECONDS: Final = 100
 class _HashedStream(io.RawIOBase):
     """Hashes what is written, and passes it on to the stream: directly, or through the spool file."""
 
-    def __init__(self, descriptor: int, version: StoreVersion, size: int) -> None:
+    def __init__(self, descriptor: int, version: StoreVersion, size: int, spool_descriptor: int | None) -> None:
         self._sha256 = hashlib.sha256()
         self._descriptor = descriptor
         self._version = version
         self._folder = version.path.parent
         self._first_bytes = version.file_bytes()
         self._remaining_bytes = size
+        self._spool_descriptor = spool_descriptor
         self._spool: IO[bytes] | None = None
         self._spool_bytes = self._spool_offset = 0  # its full size, and how much of it the reader has
         self._lag_seconds = 0.0  # Waiting adds to it, and working takes from it. Invariant: >= 0.
@@ -73,6 +75,8 @@ class _HashedStream(io.RawIOBase):
             written = os.write(self._descriptor, data)
         else:
             written = self._spool.write(data)
+            # Otherwise the kernel writes gigabytes at once, and syncs of the WAL wait behind them.
+            start_writing(self._spool.fileno(), self._spool.tell() - written, written)
             self._send_spooled(self._spool, 0)  # a follower ends a connection that is silent for 5 s
         self._sha256.update(data[:written])
         self._remaining_bytes -= written
@@ -104,10 +108,15 @@ class _HashedStream(io.RawIOBase):
         return is_writable
 
     def _open_spool(self) -> None:
+        if self._spool_descriptor is None:
+            return
         check_spool(self._folder, size_bytes=self._remaining_bytes)
-        with tempfile.TemporaryFile(dir=self._folder) as file:
-            system.allocate(file.fileno(), self._remaining_bytes)
-            self._spool, self._spool_bytes = io.FileIO(os.dup(file.fileno()), "r+"), self._remaining_bytes
+        try:
+            system.allocate(self._spool_descriptor, self._remaining_bytes)
+        except OSError:
+            os.ftruncate(self._spool_descriptor, 0)  # a part may be allocated
+            raise
+        self._spool, self._spool_bytes = io.FileIO(self._spool_descriptor, "r+", closefd=False), self._remaining_bytes
 
     def _send_spooled(self, spool: IO[bytes], milliseconds: int) -> None:
         if self._is_writable(milliseconds):
@@ -121,7 +130,13 @@ def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:
     return writer.finish()
 
 
-def run(reader: BackendReader, descriptor: int, is_native: bool, announce: Callable[[object], None]) -> None:
+def run(
+    reader: BackendReader,
+    descriptor: int,
+    announce: Callable[[object], None],
+    is_native: bool,
+    spool_descriptor: int | None = None,
+) -> None:
     """Write the file and its SHA-256, and close the reader. Raise StorageError, lmdb.Error or OSError."""
     try:
         copy = CompactCopy(reader) if is_native else None
@@ -130,7 +145,7 @@ def run(reader: BackendReader, descriptor: int, is_native: bool, announce: Calla
 
     def send(size: int, write: Callable[[BinaryIO], object]) -> _HashedStream:
         announce([size, copy is not None])
-        stream = _HashedStream(descriptor, reader.version, size)
+        stream = _HashedStream(descriptor, reader.version, size, spool_descriptor)
         with io.BufferedWriter(stream, WRITE_BUFFER_BYTES) as file:
             write(file)
         return stream
@@ -148,7 +163,7 @@ def run(reader: BackendReader, descriptor: int, is_native: bool, announce: Calla
 
 def export(parent: Parent, reader: BackendReader, descriptor: int) -> None:
     system.lower_priority(NICENESS)
-    run(reader, descriptor, parent.receive(), parent.answer)
+    run(reader, descriptor, parent.answer, *parent.receive())
     reader.version.close()
     parent.answer("done")
 

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import os
 import select
 import subprocess
+import sys
+import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -20,9 +23,11 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.schema.buckets import KEY
+from etcdkit.storage.wal.files import FREED_BYTES_MAX
 from tests.exports import export_to_file, save_stream
 from tests.patience import PATIENCE_SECONDS
 from tests.small_disk import MIB, small_disk
+from tests.unit.storage.backend.jobs.defragmenting import poll_until
 
 STORE_BYTES = 8 * MIB
 
@@ -38,8 +43,8 @@ def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path, monkeypatch, is_na
     monkeypatch.setattr(export, "STREAM_SECONDS_MAX", 0.05)
 
     near, far = os.pipe()
-    with ThreadPoolExecutor() as pool, open(near, "rb") as stream:
-        exported = pool.submit(export.run, BackendReader(backend.version), far, is_native, print)
+    with ThreadPoolExecutor() as pool, open(near, "rb") as stream, (tmp_path / "spool").open("w+b") as spool:
+        exported = pool.submit(export.run, BackendReader(backend.version), far, print, is_native, spool.fileno())
         assert closed.wait(PATIENCE_SECONDS)
         received = stream.read(len(content))
         assert stream.read(32) == hashlib.sha256(received).digest()
@@ -64,8 +69,12 @@ def test_a_long_export_is_spooled_only_if_its_reader_holds_it_up(tmp_path, monke
         return [(0, select.POLLOUT)]
 
     monkeypatch.setattr(export, "time", SimpleNamespace(monotonic=lambda: now))
-    with closing(Backend.open(tmp_path)) as backend, (tmp_path / "stream").open("wb") as file:
-        stream = export._HashedStream(file.fileno(), backend.version, len(waits) + 1)
+    with (
+        closing(Backend.open(tmp_path)) as backend,
+        (tmp_path / "stream").open("wb") as file,
+        (tmp_path / "spool").open("w+b") as spool,
+    ):
+        stream = export._HashedStream(file.fileno(), backend.version, len(waits) + 1, spool.fileno())
         stream._poll = SimpleNamespace(poll=wait)
         for wait_seconds in [*waits, 0]:  # noqa: B007 - `wait` reads it
             now += 1
@@ -131,5 +140,41 @@ def test_a_stalled_export_ends_before_the_store_fills_the_disk(tmp_path, monkeyp
                 while not job.poll_end():
                     backend.poll(time.monotonic())
                     time.sleep(0.005)
+        poll_until(backend, job.is_over)
         assert (disk.free_bytes > STORE_BYTES) == is_spooled
         rewrite(backend, 1000)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells whether a file is open elsewhere")
+def test_a_cancelled_export_frees_its_spool_in_steps_and_the_member_does_not_wait(tmp_path, monkeypatch):
+    may_free, sizes, truncate = threading.Event(), [], os.ftruncate
+
+    def truncate_slowly(fd, size):
+        assert may_free.wait(PATIENCE_SECONDS)
+        sizes.append(size)
+        truncate(fd, size)
+
+    with store_on(SimpleNamespace(path=tmp_path)) as backend:
+        job = start_slow_export(backend, monkeypatch)
+        assert select.select([job.stream], [], [], PATIENCE_SECONDS)[0]
+        monkeypatch.setattr(os, "ftruncate", truncate_slowly)
+
+        job.close()
+        rewrite(backend, 1000)
+        backend.poll(time.monotonic())
+        assert not job.is_over()
+        may_free.set()
+        poll_until(backend, job.is_over)
+
+    assert sizes == [job.size - FREED_BYTES_MAX, job.size - 2 * FREED_BYTES_MAX]
+
+
+def test_an_export_needs_no_spool(tmp_path, monkeypatch):
+    def refuse(**options):
+        raise OSError(errno.ENOSPC, "no room for an inode")
+
+    monkeypatch.setattr(tempfile, "TemporaryFile", refuse)
+    with store_on(SimpleNamespace(path=tmp_path)) as backend:
+        job = start_slow_export(backend, monkeypatch)
+
+        assert save_stream(job, tmp_path / "saved").stat().st_size > STORE_BYTES

@@ -4,8 +4,7 @@
 
 The loop thread fills the transaction because py-lmdb takes and drops the GIL for every item, and a thread that competes
 for the GIL with a busy loop needs 0.4 ms per item on average (10,000 items: 4.3 s; on the loop: 1.1 ms). The worker
-thread runs only begin and commit: they block, and LMDB ties them to one thread. Measurements:
-docs/internals/storage.md.
+thread runs only begin and commit: they block, and LMDB ties them to one thread.
 
 One transaction holds everything, including the consistent index, the term and the checksums.
 """

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import threading
+from contextlib import suppress
 
+from etcdkit.base import system
 from etcdkit.storage.backend.store_version import StoreVersion
+from etcdkit.storage.wal.files import free_in_steps
 
 
 class StoreCleanup:
@@ -47,10 +51,19 @@ class StoreCleanup:
 
     def _remove(self, version: StoreVersion) -> None:
         # To unmap a large file and free its blocks takes long.
-        removal = threading.Thread(target=version.close, name="etcdkit-removal")
+        removal = threading.Thread(target=_close_and_free, args=[version], name="etcdkit-removal")
         try:
             removal.start()
         except RuntimeError:  # no thread is available, and the space may be needed
             version.close()
         else:
             self._removals.append(removal)
+
+
+def _close_and_free(version: StoreVersion) -> None:
+    descriptor = system.reopen_for_writing(version.pages.fileno())  # or the last close would free all at once
+    version.close()
+    if descriptor is not None:
+        with suppress(OSError):  # closing frees the rest
+            free_in_steps(descriptor, os.fspath(version.path.parent))
+        os.close(descriptor)

@@ -44,7 +44,7 @@ from etcdkit.storage.backend.prefetch import Prefetcher
 from etcdkit.storage.file_system import IS_LOCKED, lock_error, mapping_hint
 from etcdkit.storage.maintenance_rules import check_copy
 from etcdkit.storage.schema import buckets
-from etcdkit.storage.wal.files import make_directory, preallocate, storage_errors
+from etcdkit.storage.wal.files import make_directory, preallocate, remove_in_steps, storage_errors
 
 SCHEMA_VERSION: Final = 2
 # Below a member's directory.
@@ -327,7 +327,7 @@ class StoreFolder:
         """Remove an unfinished version."""
         assert path != self.path
         with suppress(OSError):
-            path.unlink(missing_ok=True)
+            remove_in_steps(os.fspath(path))
             _lock_file_of(path).unlink(missing_ok=True)
 
 

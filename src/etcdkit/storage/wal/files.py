@@ -153,14 +153,25 @@ def purge_files(
                 if not try_lock(fd):
                     break
                 os.unlink(path)
-                _free_in_steps(fd, directory)
+                free_in_steps(fd, directory)
             finally:
                 os.close(fd)
             removed.append(name)
     return removed
 
 
-def _free_in_steps(fd: int, directory: str) -> None:
+def remove_in_steps(path: str) -> None:
+    """Remove a file, if it exists, and `free_in_steps`. Raise OSError."""
+    with contextlib.ExitStack() as stack:
+        with contextlib.suppress(OSError):  # it can be removed anyway
+            fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
+            stack.callback(os.close, fd)
+            stack.callback(free_in_steps, fd, os.path.dirname(path))
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(path)
+
+
+def free_in_steps(fd: int, directory: str) -> None:
     """Shrink a removed file, so that syncs of the WAL can pass between the steps. Closing it frees the rest."""
     size = os.fstat(fd).st_size
     if size <= FREED_BYTES_MAX or not system.is_last_use(fd):

@@ -15,6 +15,7 @@ from typing import Any, Final
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.jobs.child_process import Child
 from etcdkit.storage.backend.jobs.runner import Host, JobError
+from etcdkit.storage.backend.worker import Worker
 
 # For a short answer. Starting Python takes 0.1 s, or perhaps 10 s on a machine that swaps.
 ANSWER_SECONDS_MAX: Final = 30.0
@@ -27,6 +28,8 @@ Steps = Generator[None, None, Any]
 
 class ChildJob(ABC):
     """Implements `runner.Job`."""
+
+    _thread: Worker  # `_run` starts it; the backend's is needed for commits
 
     def __init__(self, host: Host, name: str) -> None:
         self.index: int | None = None  # Raft index and term of what the child reads, once they are decided.
@@ -105,6 +108,13 @@ class ChildJob(ABC):
 
         return self._wait(poll)
 
+    def _on_thread(self, task: Callable[[], Any]) -> Steps:
+        """Return the result of `task`, even if the job is cancelled meanwhile. Raise StorageError."""
+        self._thread.submit(task)
+        while not self._thread.is_done():
+            yield
+        return self._thread.take_result()
+
     def _open_store(self, child: Child, on_decided: Callable[[], None] | None = None) -> Steps:
         """Commit the buffer, and let the child begin to read that commit. The caller must release the commits."""
         yield from self._wait_short_answer(child, "the child did not start")
@@ -126,8 +136,12 @@ class ChildJob(ABC):
         self._is_holding = False
         self._host.release_commits(self)
 
+    def _fail(self, error: BaseException) -> None:
+        self._error = JobError(f"{self._name}: {error}")
+        self._release_commits()
+
     def _end(self, error: BaseException | None) -> None:
         self._is_over = True
         if error is not None:
-            self._error = JobError(f"{self._name}: {error}")
+            self._fail(error)
         self._release_commits()

@@ -76,8 +76,8 @@ def _check_same_code() -> None:
 class Child:
     """The parent's end."""
 
-    def __init__(self, module: str, descriptor: int) -> None:
-        """Run `module`, with `descriptor` as its argument. Raise OSError."""
+    def __init__(self, module: str, descriptor: int, *more_descriptors: int) -> None:
+        """Run `module`, with `descriptor` as its argument. It inherits the others, too. Raise OSError."""
         try:
             check_not_replaced()
             self.process = subprocess.Popen(
@@ -87,7 +87,7 @@ class Child:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
-                pass_fds=[descriptor],
+                pass_fds=[descriptor, *more_descriptors],
                 env=child_environment(),
             )
         except OSError as error:

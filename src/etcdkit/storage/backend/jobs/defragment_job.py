@@ -12,10 +12,9 @@ The child is defragment_child.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, Final, Protocol
+from typing import Final, Protocol
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import StoreDamaged
@@ -49,7 +48,6 @@ class DefragmentJob(ChildJob):
     """One defragmentation. Backend.start_defragment creates it, Backend.poll advances it."""
 
     _host: DefragmentHost
-    _thread: Worker  # its own, because the backend's is needed for commits
 
     def __init__(self, host: DefragmentHost, store: StoreFolder, *, map_size: int) -> None:
         super().__init__(host, "defragmentation")
@@ -131,13 +129,6 @@ class DefragmentJob(ChildJob):
             copy.close()
             raise
         self._host.adopt_version(copy)
-
-    def _on_thread(self, task: Callable[[], Any]) -> Steps:
-        """Return the result of `task`, even if the job is cancelled meanwhile. Raise StorageError."""
-        self._thread.submit(task)
-        while not self._thread.is_done():
-            yield
-        return self._thread.take_result()
 
     def _clean_up(self) -> None:
         if self._child is not None:

@@ -71,6 +71,9 @@ class PageFile:
             os.close(self._descriptor)
             self._descriptor = -1
 
+    def fileno(self) -> int:
+        return self._descriptor
+
     def _read_metas(self) -> list[Roots]:
         """Return the readable metas, newest first. In a file without a commit, both are equal."""
         # The search ends at the first hit: later offsets hold users' values, which may look like a meta.
