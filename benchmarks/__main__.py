@@ -102,7 +102,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         default="",
         metavar="NAME,...",
         help="these rows; `put` means all that begin put-. "
-        "The Kubernetes stores are small, medium, full, 8gb, 16gb and 10m; "
+        "The Kubernetes stores are small, medium, full, steady, 8gb, 16gb and 10m; "
         f"full-STEP is one of {', '.join(step.name for step in STEPS)}",
     )
     parser.add_argument("--server", choices=SERVERS, help="measure only this one")

@@ -14,9 +14,9 @@ from benchmarks.distance import Distance
 from benchmarks.everyday import Everyday
 from benchmarks.failover import FAULTS, Failover
 from benchmarks.fleet import Fleet, FleetRestarts, KeepAlives
-from benchmarks.full_size.objects import LARGEST_SCALES, SCALES
+from benchmarks.full_size.objects import LARGEST_SCALES, SCALES, STEADY
 from benchmarks.full_size.scenario import KubernetesStore
-from benchmarks.full_size.steps import LARGEST_STEPS
+from benchmarks.full_size.steps import LARGEST_STEPS, STEADY_UPDATES
 from benchmarks.growth import GROWTH
 from benchmarks.large import LargeStore
 from benchmarks.pauses import LoopPauses
@@ -309,6 +309,7 @@ ON_REQUEST: Final[tuple[Scenario, ...]] = (
     LoopPauses(millions=1, target_ms=20.0),
     LoopPauses(millions=5, target_ms=50.0),
     *(KubernetesStore(scale=scale) for scale in SCALES),
+    KubernetesStore(scale=STEADY, steps=(STEADY_UPDATES,)),
     *(KubernetesStore(scale=scale, steps=LARGEST_STEPS, rounds_max=1) for scale in LARGEST_SCALES),
     Fleet(),
     FleetRestarts(),

@@ -61,6 +61,8 @@ SCALES: Final = (
     FULL,
     Scale(name="8gb", pods=630_000, updates_per_second=300),
 )
+# The full size under another name, for a long run with updates alone.
+STEADY: Final = Scale(name="steady", pods=FULL.pods, updates_per_second=FULL.updates_per_second)
 # These run only the main steps, for one round.
 LARGEST_SCALES: Final = (
     Scale(name="16gb", pods=1_260_000, updates_per_second=300),

@@ -25,6 +25,10 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
 
 REST_SECONDS: Final = 2.0
+# Long enough for work that a member does only now and then, such as removing old WAL segments.
+STEADY_SECONDS: Final = 120.0
+# Upstream counts the rest of the range for each page, so its time grows with the square of the keys.
+LISTED_PODS_MAX: Final = 1_260_000
 GATEWAY_LISTS: Final = 4
 GATEWAY_PODS: Final = 20_000  # 120 MB
 
@@ -53,15 +57,19 @@ def restart_cold(deployment: Deployment) -> float:
     return restart(deployment)
 
 
-def rest(deployment: Deployment) -> float:
-    time.sleep(REST_SECONDS)
+def rest(deployment: Deployment, seconds: float = REST_SECONDS) -> float:
+    time.sleep(seconds)
     return deployment.leader.status().dbSize / MIB
+
+
+def rest_long(deployment: Deployment) -> float:
+    return rest(deployment, STEADY_SECONDS * deployment.pods / FULL.pods)  # --quick has fewer pods
 
 
 def list_pods(deployment: Deployment, *, page: int = 0, keys_only: bool = False) -> float:
     """List the pods at one revision, as the API server does. The time to decode a page does not count."""
     # One response cannot have the values of the largest store.
-    pods = deployment.pods if page or keys_only else min(deployment.pods, FULL.pods)
+    pods = min(deployment.pods, LISTED_PODS_MAX if page or keys_only else FULL.pods)
     request = rpc_pb2.RangeRequest(key=PODS, range_end=pod_key(pods), limit=page, keys_only=keys_only)
     seconds, found = 0.0, 0
     with BlockingChannel(deployment.leader.address) as channel:
@@ -168,6 +176,7 @@ def _check_size(what: str, size: int, pods: int, scale: Scale) -> None:
 
 
 REST: Final = Step("rest", "updates only: size of the database", rest, None, unit="MiB")
+STEADY_UPDATES: Final = Step("updates", "two minutes of updates: size of the database", rest_long, None, unit="MiB")
 PROCEDURE: Final = (
     Step("compact", "compaction", compact, 0.8),
     Step("defrag", "defragmentation", partial(time_call, path=b"/etcdserverpb.Maintenance/Defragment"), 1.3),

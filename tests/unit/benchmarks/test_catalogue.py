@@ -12,7 +12,8 @@ def names(*only: str) -> list[str]:
 
 
 def test_no_name_selects_everything_but_the_large_stores() -> None:
-    large = names("large", "pauses", "small", "medium", "full", "8gb", "16gb", "10m", "fleet", "storm", "tool")
+    stores = ("small", "medium", "full", "steady", "8gb", "16gb", "10m")
+    large = names("large", "pauses", *stores, "fleet", "storm", "tool")
     assert names() + names("growth") + large == [row.name for row in catalogue.all_rows()]
     assert len(large) > 10
     assert len(set(names())) == len(names())
