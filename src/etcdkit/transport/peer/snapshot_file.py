@@ -21,6 +21,7 @@ import errno
 import hashlib
 import os
 import random
+import threading
 from collections.abc import Callable
 from functools import partial
 from typing import Final
@@ -30,7 +31,7 @@ from etcdkit.base.file_digest import DIGEST_BYTES
 from etcdkit.base.files import sync_directory
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.storage.maintenance_rules import check_copy
-from etcdkit.storage.wal.files import start_writing
+from etcdkit.storage.wal.files import FREED_BYTES_MAX, free_in_steps, start_writing
 
 # Received bytes that may wait. They are joined for one write, and from 4 MiB on, each join would need fresh pages.
 WAITING_BYTES_MAX: Final = 2 << 20
@@ -109,15 +110,30 @@ class SnapshotFile:
 
     def discard(self) -> None:
         """Remove the file, unless it is kept: it would take the room of the next snapshot."""
-        if self._fd >= 0:
-            os.close(self._fd)
-            self._fd = -1
-        if self._path:
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(self._path)
-            self._path = ""
+        descriptor, self._fd = self._fd, -1
+        try:
+            if self._path:
+                with contextlib.suppress(FileNotFoundError):
+                    os.unlink(self._path)
+                self._path = ""
+        finally:
+            if descriptor >= 0:
+                self._close_removed(descriptor)
+
+    def _close_removed(self, descriptor: int) -> None:
+        """To free gigabytes takes seconds, so a thread does it if it can."""
+        if self.size_bytes > FREED_BYTES_MAX:
+            with contextlib.suppress(RuntimeError):
+                threading.Thread(target=self._free, args=[descriptor], name="etcdkit-removal", daemon=True).start()
+                return
+        os.close(descriptor)
 
     # ---- these run on a thread
+
+    def _free(self, descriptor: int) -> None:
+        with contextlib.suppress(OSError):  # closing frees the rest
+            free_in_steps(descriptor, self._directory)
+        os.close(descriptor)
 
     def _open(self, expected_bytes: int) -> None:
         copies = 1 if self._is_native else 2
@@ -133,15 +149,15 @@ class SnapshotFile:
         raise FileExistsError(errno.EEXIST, "no free name for a received snapshot", self._directory)
 
     def _write(self, pieces: list[bytes]) -> None:
-        data = b"".join(pieces)
+        unhashed = memoryview(b"".join([self._tail, *pieces]))
+        data = unhashed[len(self._tail) :]
         check_copy(self._directory, store_bytes=self.size_bytes + len(data), missing_bytes=len(data))
-        view = memoryview(data)
+        view = data
         while view:
             view = view[os.write(self._fd, view) :]
         start_writing(self._fd, self.size_bytes, len(data))
         self.size_bytes += len(data)
         if self._has_digest:
-            unhashed = memoryview(self._tail + data)
             self._sha256.update(unhashed[:-DIGEST_BYTES])
             self._tail = bytes(unhashed[-DIGEST_BYTES:])
 

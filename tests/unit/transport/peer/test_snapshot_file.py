@@ -5,11 +5,15 @@ from __future__ import annotations
 import asyncio
 import os
 import random
+import sys
+import threading
 from pathlib import Path
 
 import pytest
 
+from etcdkit.storage.wal.files import FREED_BYTES_MAX
 from etcdkit.transport.peer.snapshot_file import WAITING_BYTES_MAX, SnapshotFile
+from tests.patience import PATIENCE_SECONDS, until
 from tests.unit.transport.peer.members import run
 
 
@@ -90,5 +94,32 @@ def test_a_database_larger_than_the_disk_is_refused_before_it_comes(tmp_path: Pa
             await file.wait_saved(space.f_bavail * space.f_frsize)
         file.discard()
         assert not list(tmp_path.iterdir())
+
+    run(body())
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells whether a file is open elsewhere")
+def test_a_large_unfinished_file_is_freed_in_steps_beside_the_event_loop(tmp_path, monkeypatch):
+    may_free, sizes, truncate = threading.Event(), [], os.ftruncate
+
+    def truncate_slowly(fd, size):
+        assert may_free.wait(PATIENCE_SECONDS)
+        truncate(fd, size)
+        sizes.append(size)
+
+    async def body():
+        file = new_file(tmp_path)
+        saving = asyncio.ensure_future(file.wait_saved(0))
+        file.feed(bytes(3 * FREED_BYTES_MAX))
+        await until(lambda: file.size_bytes)
+        saving.cancel()
+        await asyncio.wait([saving])
+        monkeypatch.setattr(os, "ftruncate", truncate_slowly)
+
+        file.discard()
+
+        assert not list(tmp_path.iterdir()) and not sizes
+        may_free.set()
+        await until(lambda: sizes == [2 * FREED_BYTES_MAX, FREED_BYTES_MAX])
 
     run(body())
