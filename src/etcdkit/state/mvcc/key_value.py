@@ -21,6 +21,12 @@ _KVS_PREFIX: Final = [tags.RANGE_KVS + encode_varint(size) for size in range(_CA
 _KEY_PREFIX: Final = [tags.KV_KEY + encode_varint(size) for size in range(1 << 8)]
 _VALUE_PREFIX: Final = [tags.KV_VALUE + encode_varint(size) for size in range(_CACHED_SIZES)]
 _KEY_TAG: Final = tags.KV_KEY[0]
+_CREATE_REVISION_TAG: Final = tags.KV_CREATE_REVISION[0]
+_VERSION_TAG: Final = tags.KV_VERSION[0]
+_LEASE_TAG: Final = tags.KV_LEASE[0]
+# Protobuf's wire types, in the lowest three bits of a tag.
+_VARINT: Final = 0
+_LENGTH_DELIMITED: Final = 2
 
 
 def encode_key_value(key: bytes, created: int, modified: int, version: int, value: bytes, lease_id: int) -> bytes:
@@ -74,6 +80,34 @@ def key_of(stored: bytes) -> bytes:
     if not stored:
         return b""
     raise StorageError(f"a stored KeyValue begins with {stored[:2]!r} instead of a key")
+
+
+def describe(stored: bytes) -> tuple[bytes, int, int, int]:
+    """Return the key, the creation revision, the version and the lease. The value is not copied. Raise ValueError."""
+    key = b""
+    created = version = lease_id = position = 0
+    while position < len(stored):
+        tag, position = decode_varint(stored, position)
+        number, position = decode_varint(stored, position)
+        if tag < 8 or (tag & 7 != _VARINT and tag & 7 != _LENGTH_DELIMITED):
+            raise ValueError(f"it has a field with the tag {tag}")
+        if tag & 7 == _LENGTH_DELIMITED:
+            if position + number > len(stored):
+                raise ValueError("a field is cut off")
+            if tag == _KEY_TAG:
+                key = stored[position : position + number]
+            position += number
+        elif tag == _CREATE_REVISION_TAG:
+            created = _signed(number)
+        elif tag == _VERSION_TAG:
+            version = _signed(number)
+        elif tag == _LEASE_TAG:
+            lease_id = _signed(number)
+    return key, created, version, lease_id
+
+
+def _signed(number: int) -> int:
+    return number - (1 << 64) if number >> 63 else number
 
 
 def field_prefix(tag: bytes, size: int) -> bytes:

@@ -16,14 +16,11 @@ import gc
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from google.protobuf.message import DecodeError
-
 from etcdkit.base.invariant import StorageError
-from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.state.mvcc import key_history
 from etcdkit.state.mvcc.index import Index, Shard, make_shards, shard_of
 from etcdkit.state.mvcc.key_history import main_of
-from etcdkit.state.mvcc.key_value import key_of
+from etcdkit.state.mvcc.key_value import describe, key_of
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.schema.buckets import KEY, META, Bucket
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION, SCHEDULED_COMPACT_REVISION
@@ -108,18 +105,17 @@ def _take(shards: list[Shard], lease_of: LeaseOf, record: bytes, stored: bytes) 
         _take_tombstone(shard_of(shards, key), lease_of, record, key)
         return
     try:
-        kv = KeyValue.FromString(stored)
-    except DecodeError as error:
+        key, created, version, lease_id = describe(stored)
+    except ValueError as error:
         raise StorageError(f"the value at {record!r} is no KeyValue: {error}") from error
-    key = kv.key
     histories = shard_of(shards, key)
     history = histories.get(key)
     if history is None:
-        histories[key] = key_history.begin(record, kv.create_revision, kv.version)
+        histories[key] = key_history.begin(record, created, version)
     else:
-        histories[key] = key_history.extend(history, record, kv.create_revision, kv.version)
-    if kv.lease:
-        shard_of(lease_of, key)[key] = kv.lease
+        histories[key] = key_history.extend(history, record, created, version)
+    if lease_id:
+        shard_of(lease_of, key)[key] = lease_id
     elif history is not None:
         shard_of(lease_of, key).pop(key, None)
 

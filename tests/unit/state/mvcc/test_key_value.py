@@ -30,6 +30,26 @@ def test_encoding_equals_protobufs(
     assert key_size == 0 or stored == expected.SerializeToString()
     assert KeyValue.FromString(stored) == expected
     assert key_value.key_of(stored) == key
+    assert key_value.describe(stored) == (key, created, version, lease_id)
+
+
+def test_a_description_skips_the_fields_of_a_later_version():
+    stored = KeyValue(key=b"k", create_revision=2, version=3, lease=4).SerializeToString()
+
+    assert key_value.describe(b"\x38\x01" + stored + b"\x82\x01\x02\x0a\x00") == (b"k", 2, 3, 4)
+
+
+@given(st.integers(0, 14), st.binary(max_size=2), st.integers(0, 14))
+def test_a_description_of_changed_bytes_is_protobufs_or_an_error(start, inserted, end):
+    whole = KeyValue(key=b"key", create_revision=2, mod_revision=3, version=2, lease=300).SerializeToString()
+    stored = whole[:start] + inserted + whole[end:]
+    try:
+        found = key_value.describe(stored)
+    except ValueError:
+        assert stored != whole
+    else:
+        kv = KeyValue.FromString(stored)
+        assert found == (kv.key, kv.create_revision, kv.version, kv.lease)
 
 
 @given(sizes, revisions)
