@@ -9,6 +9,7 @@ prefetched: a disk reads it faster in order than tree by tree.
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Final
 
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.pages.page_file import (
@@ -21,6 +22,9 @@ from etcdkit.storage.backend.pages.page_file import (
     nodes_of,
     read_free_pages,
 )
+
+# The disk's queue holds two of these. Other reads and syncs would wait for seconds behind a whole store.
+WINDOW_BYTES: Final = 4 << 20
 
 
 def check_pages(path: Path) -> None:
@@ -44,7 +48,7 @@ def _find_damaged_page(path: Path, size: int) -> int | None:
         free = read_free_pages(file, file.roots[0])
         if free is None or root in free:
             return file.roots[0].free_root
-        file.prefetch(0, file.count_pages())
+        _load_all(file)
         databases = [node.value for node in nodes_of(file, page, set())[0] if node.is_database and node.value]
         for value in databases:
             damaged = _walk(file, int.from_bytes(value[40:48], "little"), free)
@@ -53,6 +57,14 @@ def _find_damaged_page(path: Path, size: int) -> int | None:
         return None
     finally:
         file.close()
+
+
+def _load_all(file: PageFile) -> None:
+    window = WINDOW_BYTES // file.page_bytes
+    file.prefetch(0, window)
+    for start in range(window, file.count_pages(), window):
+        file.prefetch(start, window)
+        file.read_kind(start - 1)  # waits for the window before
 
 
 def _walk(file: PageFile, root: int, taken: set[int]) -> int | None:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import mmap
+import os
 from pathlib import Path
 
 import pytest
 
+from etcdkit.base import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.pages.page_check import check_pages
+from etcdkit.storage.backend.pages.page_check import WINDOW_BYTES, check_pages
 from etcdkit.storage.backend.pages.page_file import PageFile, kind_of, read_free_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
@@ -34,3 +37,31 @@ def test_every_page_of_a_tree_is_looked_at(tmp_path: Path) -> None:
             check_pages(data)
     data.write_bytes(whole)
     Backend.open(tmp_path / "member").close()
+
+
+def test_the_whole_file_is_prefetched_but_never_much_at_once(tmp_path, monkeypatch):
+    backend = Backend.open(tmp_path / "member")
+    backend.put(buckets.KEY, encode_revision(1, 0), bytes(5 * WINDOW_BYTES))
+    backend.end_entry(1, 1)
+    backend.close()
+    [data] = tmp_path.rglob("db")
+    asked_until = read_until = 0
+    queued, pread = [], os.pread
+
+    def note_prefetch(fd, offset, size):
+        nonlocal asked_until
+        assert offset <= asked_until
+        asked_until = max(asked_until, offset + size)
+        queued.append(asked_until - read_until)
+
+    def note_read(fd, size, offset):
+        nonlocal read_until
+        if offset < asked_until:
+            read_until = max(read_until, offset + mmap.PAGESIZE)
+        return pread(fd, size, offset)
+
+    monkeypatch.setattr(system, "prefetch", note_prefetch)
+    monkeypatch.setattr(os, "pread", note_read)
+    check_pages(data)
+
+    assert asked_until >= data.stat().st_size and max(queued) == 2 * WINDOW_BYTES
