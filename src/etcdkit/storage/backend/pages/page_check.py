@@ -24,7 +24,7 @@ from etcdkit.storage.backend.pages.page_file import (
 )
 
 # The disk's queue holds two of these. Other reads and syncs would wait for seconds behind a whole store.
-WINDOW_BYTES: Final = 4 << 20
+WINDOW_BYTES: Final = 16 << 20
 
 
 def check_pages(path: Path) -> None:

@@ -11,10 +11,13 @@ import pytest
 from etcdkit.base import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.pages.page_check import WINDOW_BYTES, check_pages
+from etcdkit.storage.backend.pages import page_check
+from etcdkit.storage.backend.pages.page_check import check_pages
 from etcdkit.storage.backend.pages.page_file import PageFile, kind_of, read_free_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
+
+WINDOW_BYTES = 1 << 20
 
 
 def test_every_page_of_a_tree_is_looked_at(tmp_path: Path) -> None:
@@ -60,6 +63,7 @@ def test_the_whole_file_is_prefetched_but_never_much_at_once(tmp_path, monkeypat
             read_until = max(read_until, offset + mmap.PAGESIZE)
         return pread(fd, size, offset)
 
+    monkeypatch.setattr(page_check, "WINDOW_BYTES", WINDOW_BYTES)
     monkeypatch.setattr(system, "prefetch", note_prefetch)
     monkeypatch.setattr(os, "pread", note_read)
     check_pages(data)
