@@ -50,8 +50,6 @@ _TCP_KEEPIDLE: Final = 4
 _TCP_KEEPINTVL: Final = 5
 _TCP_USER_TIMEOUT: Final = 18
 _TCP_NOTSENT_LOWAT: Final = 25 if IS_LINUX else getattr(socket, "TCP_NOTSENT_LOWAT", None)
-# About what a socket takes at once. What it does not take is read again.
-_COPY_BYTES_MAX: Final = 256 * 1024
 # Linux cuts a longer hint down to the disk's read-ahead, which has this default.
 _PREFETCH_BYTES_MAX: Final = 128 * 1024
 
@@ -186,17 +184,6 @@ def take_ofd_lock(fd: int, *, is_shared: bool) -> None:
         kind = fcntl.F_RDLCK if is_shared else fcntl.F_WRLCK
         # struct flock of 64-bit Linux: l_type, l_whence, l_start, l_len, l_pid; length 0 is "to the end".
         fcntl.fcntl(fd, _F_OFD_SETLK, struct.pack("hhqqi4x", kind, os.SEEK_SET, 0, 0, 0))
-
-
-def send_file(target_fd: int, source_fd: int, offset: int, size_bytes: int) -> int:
-    """Send at most this range of a file; return how many bytes were sent."""
-    if IS_LINUX and hasattr(os, "sendfile"):
-        try:
-            return os.sendfile(target_fd, source_fd, offset, size_bytes)
-        except OSError as error:
-            if error.errno not in REFUSED:
-                raise
-    return os.write(target_fd, os.pread(source_fd, min(size_bytes, _COPY_BYTES_MAX), offset))
 
 
 def open_in_memory(name: str) -> IO[bytes]:

@@ -38,6 +38,8 @@ from etcdkit.storage.wal.files import start_writing
 NICENESS: Final = 5
 # Small enough to stay in the processor's cache until it is hashed and written.
 WRITE_BUFFER_BYTES: Final = 128 * 1024
+# About what a socket takes at once. What it does not take is read again.
+SPOOL_READ_BYTES: Final = 256 * 1024
 CHUNK_RECORDS: Final = 250
 # A reader is slow if the export has waited so much longer than it has worked. The total time says nothing: a large
 # store takes minutes with any reader, and to spool it would only write as much again.
@@ -120,8 +122,9 @@ class _HashedStream(io.RawIOBase):
 
     def _send_spooled(self, spool: IO[bytes], milliseconds: int) -> None:
         if self._is_writable(milliseconds):
-            count = spool.tell() - self._spool_offset
-            self._spool_offset += system.send_file(self._descriptor, spool.fileno(), self._spool_offset, count)
+            # Not sendfile: the socket would share the file's pages, and the job frees them before the reader is done.
+            count = min(spool.tell() - self._spool_offset, SPOOL_READ_BYTES)
+            self._spool_offset += os.write(self._descriptor, os.pread(spool.fileno(), count, self._spool_offset))
 
 
 def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:

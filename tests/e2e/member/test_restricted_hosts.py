@@ -70,14 +70,6 @@ print(os.getpriority(os.PRIO_PROCESS, 0))
     assert not list(tmp_path.iterdir()), "no core dump"
 
 
-def test_a_file_is_sent_without_sendfile(tmp_path):
-    (tmp_path / "file").write_text("abcdef")
-    code = "import os; from etcdkit.base.system import send_file; send_file(1, os.open('file', os.O_RDONLY), 2, 3)"
-    command = [*filtered("refuse", ["sendfile"]), sys.executable, "-c", code]
-
-    assert subprocess.check_output(command, cwd=tmp_path) == b"cde"
-
-
 @pytest.mark.parametrize("stat", [b"", b"7 (python) " + b"0 " * 42, b"7 (python) " + b"? " * 50])
 def test_an_emulated_stat_file_leaves_the_command_line(stat, monkeypatch):
     before = Path("/proc/self/cmdline").read_bytes()

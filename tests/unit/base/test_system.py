@@ -53,14 +53,6 @@ def test_allocate_extends_a_file_and_never_shortens_it(each_system, file):
     assert os.pread(file.fileno(), 100, 0) == b"0123456789\0\0"
 
 
-def test_a_range_of_a_file_is_sent(each_system, file):
-    near, far = socket.socketpair()
-    with near, far:
-        assert system.send_file(near.fileno(), file.fileno(), 2, 0) == 0
-        assert system.send_file(near.fileno(), file.fileno(), 2, 3) == 3
-        assert far.recv(100) == b"234"
-
-
 def test_a_locked_file_cannot_be_locked_again(each_system, file):
     with open(file.name, "r+b") as again:
         assert try_lock(file.fileno())

@@ -110,6 +110,10 @@ class MemberOnDisk(Server):
     async def wait_quiet(self) -> None:
         await until(lambda: self.raft_loop.is_quiet)
 
+    async def wait_jobs_over(self) -> None:
+        """Run turns, as the ticks of a real member do, until closed exports have cleaned up."""
+        await until(lambda: self.raft_loop.schedule() or not self.backend._jobs)
+
     def make_entry(self, kind: int, request: Any) -> Entry:
         """Return a proposal with a request id that no client waits for."""
         request_id = self.request_ids.next_id()

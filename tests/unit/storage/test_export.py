@@ -158,13 +158,15 @@ def test_a_cancelled_export_frees_its_spool_in_steps_and_the_member_does_not_wai
         job = start_slow_export(backend, monkeypatch)
         assert select.select([job.stream], [], [], PATIENCE_SECONDS)[0]
         monkeypatch.setattr(os, "ftruncate", truncate_slowly)
+        assert not job.holds_space, "a defragmentation does not wait for a reader"
 
         job.close()
         rewrite(backend, 1000)
         backend.poll(time.monotonic())
-        assert not job.is_over()
+        assert not job.is_over() and job.holds_space
         may_free.set()
         poll_until(backend, job.is_over)
+        assert not job.holds_space
 
     assert sizes == [job.size - FREED_BYTES_MAX, job.size - 2 * FREED_BYTES_MAX]
 

@@ -264,9 +264,9 @@ class Backend(Layers):
         check_spare_room(self.version.path.parent, store_bytes=self.size_bytes())
 
     def needs_space_of_replaced_store(self) -> bool:
-        """Return whether a copy of the store does not fit now, and a replaced version has yet to free its space."""
+        """Return whether a copy of the store does not fit now, and a replaced version or a spool is yet to be freed."""
         self._cleanup.sweep()
-        is_exported = any(isinstance(job, ExportJob) and job.holds_replaced_store for job in self._jobs)
+        is_exported = any(isinstance(job, ExportJob) and job.holds_space for job in self._jobs)
         if not is_exported and not self._cleanup.holds_space:
             return False
         size = self.size_in_use_bytes()

@@ -76,7 +76,7 @@ async def download(maintenance):
     assert [response async for response in maintenance.snapshot()]
 
 
-@pytest.mark.parametrize(("task", "failures"), [(defragment, 6), (download, 4)])
+@pytest.mark.parametrize(("task", "failures"), [(defragment, 6), (download, 5)])
 def test_each_acquisition_fails_in_turn(tmp_path, monkeypatch, task, failures):
     lines = Lines()
 
@@ -93,6 +93,7 @@ def test_each_acquisition_fails_in_turn(tmp_path, monkeypatch, task, failures):
                     except EtcdError as error:
                         assert causes[0] in error.text and causes[0] in lines.lines[-1]["error"]
                 await member.put(1)
+                await member.wait_jobs_over()
                 await until(lambda: not member.backend.is_disk_busy())
                 assert sorted(os.listdir(member.folders.snap)) == ["db", "db-lock"]
                 assert len(os.listdir("/dev/fd")) <= descriptors and threading.active_count() <= threads

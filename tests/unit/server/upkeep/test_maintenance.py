@@ -92,6 +92,7 @@ def test_a_snapshot_that_ends_half_way_leaves_no_child(tmp_path: Path, ending: s
                     async for _ in responses:
                         pass
 
+            await member.wait_jobs_over()
             assert job._child.process.returncode == -signal.SIGKILL
 
     run(scenario())

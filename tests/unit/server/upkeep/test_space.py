@@ -122,7 +122,7 @@ def test_a_compaction_waits_for_an_older_reader_instead_of_growing_the_file(tmp_
                 await request_compaction(member)
                 await wait_stalled(member)
                 assert member.store.is_compacting
-            member.raft_loop.schedule()
+            await member.wait_jobs_over()
             await until(lambda: not member.upkeep.compactions.is_running)
             assert member.backend.size_bytes() - filled <= 2 * MIB
 

@@ -45,6 +45,7 @@ class ExportJob(ChildJob):
         self._size: int | None = None
         self._folder = host.version.path.parent
         self._spool: IO[bytes] | None = None
+        self._is_ending = False
 
     def poll(self) -> bool:
         """Return whether `size` is known: the stream begins then. Raise JobError."""
@@ -64,11 +65,11 @@ class ExportJob(ChildJob):
         return self._size
 
     @property
-    def holds_replaced_store(self) -> bool:
-        """Whether the child keeps a file open whose space would be free otherwise."""
-        if self._child is None or self._child.reading is None or self.is_over():
+    def holds_space(self) -> bool:
+        """Whether the job has yet to free its spool file, or its child keeps a replaced store open."""
+        if self._child is None or self.is_over():
             return False
-        return self._child.reading is not self._host.version
+        return self._is_ending or self._child.reading not in (None, self._host.version)
 
     def close(self) -> None:
         """Close the stream, and cancel the job if it still runs. Later polls of the backend clean up."""
@@ -86,6 +87,7 @@ class ExportJob(ChildJob):
                     yield from self._export()
                 except (JobError, OSError) as error:
                     self._fail(error)  # the reader need not wait for the clean-up
+                self._is_ending = True
                 yield from self._on_thread(self._clean_up)
             finally:
                 self._thread.close()
