@@ -19,7 +19,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim models crash soak sizes neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim models crash soak sizes slow-store large-cluster neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
 
 LIST_TARGETS = awk -F ' *\#\# ' '/^\#\#\# / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* \#\# / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }'
 
@@ -120,6 +120,12 @@ soak: dev             ## a cluster that grows old under load, for MINUTES (defau
 
 sizes: dev            ## as root: three members under each size of docs/deploy/production.md; ARGS="-k small" for one
 	ETCDKIT_SIZES=1 .venv/bin/python -m pytest -s -rs tests/soak/test_sizes.py $(ARGS)
+
+slow-store: dev       ## as root: backups, joins, repairs and doctor on a store that takes minutes to read: 8 minutes
+	ETCDKIT_SLOW_STORE=1 .venv/bin/python -m pytest --numprocesses=6 -rfEs tests/soak/test_slow_store.py $(ARGS)
+
+large-cluster: dev    ## routine work on three members with 16 GB, or what the disk allows: 30 minutes
+	ETCDKIT_LARGE_CLUSTER=1 .venv/bin/python -m pytest -s -rs tests/soak/test_large_cluster.py $(ARGS)
 
 neighbours: dev       ## as root: a client beside fast, slow and hung ones, on members with 512 MiB; ARGS=proxy for fewer; needs Go
 	@tools/build_etcd.sh 3.7.4

@@ -40,6 +40,15 @@ class MemoryLimit:
         name = "memory.events" if (self._group / "memory.events").exists() else "memory.oom_control"
         return int(re.findall(r"oom_kill (\d+)", (self._group / name).read_text())[0])
 
+    def evict_files(self) -> None:
+        """Drop the group's pages from the page cache, also those that are mapped."""
+        assert self._group is not None, NOT_ENFORCED
+        if (self._group / "memory.force_empty").exists():
+            (self._group / "memory.force_empty").write_text("1")
+        else:
+            with suppress(BlockingIOError):  # it got less than it asked for: anonymous memory stays
+                (self._group / "memory.reclaim").write_text((self._group / "memory.current").read_text())
+
     def sample_until(self, ending: threading.Event) -> None:
         children = Children()
         while not ending.wait(SAMPLE_SECONDS):

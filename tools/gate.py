@@ -28,6 +28,8 @@ STEPS: Final = {
     "soak-upstream": "soak MINUTES=20 FORM=upstream",
     "soak-tight": "soak MINUTES=60 FORM=tight",
     "sizes": "sizes",
+    "slow-store": "slow-store",
+    "large-cluster": "large-cluster",
     "storms": 'bench ARGS="--only storm --server ours --check"',
     "neighbours": 'neighbours ARGS="--seconds 30"',
     "neighbours-half-core": "neighbours ARGS=--half-core",

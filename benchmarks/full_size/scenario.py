@@ -27,8 +27,9 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 
 LONGEST_UPDATE_TARGET: Final = 0.07
 REPAIR_TARGET: Final = 1.2
-# The leader's store, the new member's, and the snapshot that replaces it.
-STORES_ON_DISK: Final = 3
+# The leader's store, the new member's, and the snapshot that replaces it. Without room for one more, the leader does
+# not keep its log on disk meanwhile.
+STORES_ON_DISK: Final = 4
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

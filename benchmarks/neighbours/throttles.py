@@ -18,6 +18,7 @@ READS_PER_SECOND: Final = 3_000
 READ_BYTES_PER_SECOND: Final = 125_000_000
 READ_AHEAD_KIB: Final = 4096
 VOLUME_BYTES: Final = 16 << 30  # a sparse file
+LOOP_MAJOR: Final = 7
 
 
 def half_core(pid: int) -> AbstractContextManager[None]:
@@ -25,26 +26,33 @@ def half_core(pid: int) -> AbstractContextManager[None]:
     return _restricted(pid, v1={"cpu.cfs_quota_us": "50000"}, v2=("cpu.max", "50000"))
 
 
-def slow_reads(pid: int, folder: Path) -> AbstractContextManager[None]:
+def slow_reads(pid: int, folder: Path, bytes_per_second: int = READ_BYTES_PER_SECOND) -> AbstractContextManager[None]:
     device = _device_of(folder)
     v1 = {
         "blkio.throttle.read_iops_device": f"{device} {READS_PER_SECOND}",
-        "blkio.throttle.read_bps_device": f"{device} {READ_BYTES_PER_SECOND}",
+        "blkio.throttle.read_bps_device": f"{device} {bytes_per_second}",
     }
-    return _restricted(pid, v1=v1, v2=("io.max", f"{device} riops={READS_PER_SECOND} rbps={READ_BYTES_PER_SECOND}"))
+    return _restricted(pid, v1=v1, v2=("io.max", f"{device} riops={READS_PER_SECOND} rbps={bytes_per_second}"))
 
 
 @contextmanager
 def own_volume(mount_point: Path) -> Iterator[Path]:
     """Yield a folder on a new loop device, so that no disk of the machine is tuned."""
-    with small_disk(mount_point, VOLUME_BYTES, in_memory=False) as disk:
-        setting = Path(f"/sys/dev/block/{_device_of(disk.path)}/queue/read_ahead_kb")
-        before = setting.read_text()
-        setting.write_text(str(READ_AHEAD_KIB))
-        try:
-            yield disk.path
-        finally:
-            setting.write_text(before)
+    with small_disk(mount_point, VOLUME_BYTES, in_memory=False) as disk, read_ahead(disk.path, READ_AHEAD_KIB):
+        yield disk.path
+
+
+@contextmanager
+def read_ahead(folder: Path, kib: int) -> Iterator[None]:
+    """Tune the loop device of a folder. It counts for files that are opened later."""
+    assert os.major(folder.stat().st_dev) == LOOP_MAJOR, "only a disk of our own may be tuned"
+    setting = Path(f"/sys/dev/block/{_device_of(folder)}/queue/read_ahead_kb")
+    before = setting.read_text()
+    setting.write_text(str(kib))
+    try:
+        yield
+    finally:
+        setting.write_text(before)
 
 
 def _device_of(folder: Path) -> str:
