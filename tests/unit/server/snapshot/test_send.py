@@ -200,12 +200,14 @@ def test_a_cancelled_send_leaves_no_process(tmp_path: Path) -> None:
             await until(leader.children)
             exporting.cancel()
             await asyncio.gather(exporting, return_exceptions=True)
+            await leader.member.wait_jobs_over()
             assert (leader.children(), leader.sender.in_flight) == ([], 0)
 
             carried = leader.begin()
             await leader.wait_carried(1)
             carried.cancel()
             await asyncio.gather(carried, return_exceptions=True)
+            await leader.member.wait_jobs_over()
             assert (leader.children(), leader.sender.in_flight) == ([], 0)
             leader.network.done[0](True)  # it comes too late
             await leader.member.put(1)
