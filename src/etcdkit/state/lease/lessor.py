@@ -92,6 +92,7 @@ class Lessor:
         self._store: LeasedKeys | None = None
         self._clock = clock
         self._is_primary = False
+        self._old_leader_ends_at = 0.0  # Until then, the leader before this one may answer keep-alives.
         self._leases: dict[int, Lease] = {}
         self._queue = ExpiryQueue()
         # (when, lease id). An entry counts only if the lease's checkpoint_at is the same.
@@ -216,6 +217,7 @@ class Lessor:
     def promote(self, now: float, extend_seconds: float) -> None:
         """This member became the leader: every lease gets its remaining TTL, and `extend_seconds` more."""
         self._is_primary = True
+        self._old_leader_ends_at = now + extend_seconds
         leases = list(self._leases.values())
         for lease in leases:
             lease.deadline = now + extend_seconds + lease.effective_ttl
@@ -243,8 +245,12 @@ class Lessor:
             # Upstream first waits for the revoke that is in progress, then returns the same error.
             raise LeaseNotFound
         assert lease.remaining_ttl <= 0, "the next leader would go by the checkpoint"
-        # The extra time from `promote` stays: it covers keep-alives that the old leader still answers.
-        lease.deadline = max(lease.deadline, now + lease.ttl)
+        # What the old leader may have promised stays. The time from `spread_deadlines`, which can be minutes, does not.
+        promised = min(lease.deadline, self._old_leader_ends_at + lease.ttl)
+        old_deadline = lease.deadline
+        lease.deadline = max(promised, now + lease.ttl)
+        if lease.deadline < old_deadline:
+            self._queue.add(lease)
         self.renewed_count += 1
         return lease.ttl
 

@@ -228,6 +228,18 @@ def test_many_leases_of_a_new_leader_do_not_end_at_once(member: Member) -> None:
     assert len(member.lessor.expired(12.5, 10_000)) == 500
 
 
+def test_a_keep_alive_ends_the_time_that_a_lease_got_to_spread_the_expiries(member: Member) -> None:
+    member.lessor.demote()
+    for lease_id in range(1, 3001):
+        member.grant(lease_id, 10)
+    member.lessor.promote(0.0, 1.0)
+
+    member.lessor.renew(3000, 2.0)
+
+    assert 3000 not in member.lessor.expired(11.9, 10_000)
+    assert 3000 in member.lessor.expired(12.1, 10_000)
+
+
 def test_restart_keeps_leases_and_their_keys(tmp_path: Path) -> None:
     member = Member(tmp_path / "store")
     member.grant(5, 60)
