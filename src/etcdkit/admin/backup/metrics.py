@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -17,6 +17,7 @@ from urllib.parse import quote
 from etcdkit.admin.archive.folder import is_pending, saved_seconds
 from etcdkit.admin.archive.history import History
 from etcdkit.admin.backup.folder import replace_text
+from etcdkit.admin.errors import reason_of
 
 # The collector runs as another user, and the file has no secrets.
 METRICS_MODE: Final = 0o644
@@ -53,7 +54,7 @@ def format_metrics(
     )
 
 
-def publish_metrics(path: Path, text: str, folder: Path) -> None:
+def publish_metrics(path: Path, text: str, folder: Path, warn: Callable[[str], None]) -> None:
     """Write the file of the backup in `folder`. Raise OSError.
 
     Of equal series, the collector shows only the first. So a file that another backup's hides gets a copy with a label.
@@ -62,8 +63,11 @@ def publish_metrics(path: Path, text: str, folder: Path) -> None:
     try:
         write_metrics(path, text)
     finally:  # An old copy may tell of an old success.
-        if path.suffix == COLLECTED_SUFFIX:
-            _update_copy(path, text, folder)
+        try:
+            if path.suffix == COLLECTED_SUFFIX:
+                _update_copy(path, text, folder)
+        except OSError as error:  # The backup's user may own its file, but not the folder.
+            warn(f"cannot update {path.with_suffix(COPY_SUFFIX)}: {reason_of(error)}. Alerts may miss this backup")
 
 
 def _update_copy(path: Path, text: str, folder: Path) -> None:

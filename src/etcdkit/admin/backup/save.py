@@ -77,7 +77,7 @@ def _open_folder(path: Path, settings: BackupSettings, log: AdminLog) -> BackupF
             period = settings.every or settings.full_every
             text = format_metrics([], now=time.time(), seconds=0, is_successful=False, period_seconds=period)
             with suppress(OSError):
-                publish_metrics(Path(settings.metrics_file), text, path)
+                publish_metrics(Path(settings.metrics_file), text, path, log.warn)
             raise
     folder = BackupFolder(path, LISTED_FOLDER_MODE)
     if not path.stat().st_mode & (stat.S_IXGRP | stat.S_IXOTH):

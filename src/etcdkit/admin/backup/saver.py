@@ -242,7 +242,7 @@ class Saver:
                 is_successful=not self.failed,
                 period_seconds=self.settings.every or self.settings.full_every,
             )
-            publish_metrics(self._metrics, text, self.folder.path)
+            publish_metrics(self._metrics, text, self.folder.path, self.log.warn)
         except OSError as error:
             raise FileError(f"cannot write {self._metrics}: {reason_of(error)}") from None
 

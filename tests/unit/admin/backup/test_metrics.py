@@ -51,8 +51,8 @@ def files_in(folder):
 @pytest.mark.parametrize("name", ["main", 'a "b" \\ {c} 0\n', "\xe4\udcff"])
 def test_a_file_that_another_backup_hides_gets_a_copy_with_a_label(tmp_path, name):
     for _ in range(2):
-        publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups", name))
-        publish_metrics(tmp_path / "a.prom", TEXT, Path("/backups/events"))
+        publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups", name), pytest.fail)
+        publish_metrics(tmp_path / "a.prom", TEXT, Path("/backups/events"), pytest.fail)
 
     files = files_in(tmp_path)
     samples = [family.samples[0] for family in text_string_to_metric_families(files.pop("b.labelled.prom"))]
@@ -61,15 +61,26 @@ def test_a_file_that_another_backup_hides_gets_a_copy_with_a_label(tmp_path, nam
     assert files == {"a.prom": TEXT, "b.prom": TEXT}, "scripts search these for a line"
 
     (tmp_path / "a.prom").unlink()
-    publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups", name))
+    publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups", name), pytest.fail)
     assert files_in(tmp_path) == {"b.prom": TEXT}
+
+
+def test_a_copy_that_cannot_be_written_is_only_a_warning(tmp_path):
+    (tmp_path / "a.prom").write_text(TEXT)
+    (tmp_path / "b.labelled.prom").mkdir()
+    warnings = []
+
+    publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups"), warnings.append)
+
+    assert (tmp_path / "b.prom").read_text() == TEXT
+    assert len(warnings) == 1 and warnings[0].startswith(f"cannot update {tmp_path}/b.labelled.prom: ")
 
 
 def test_only_another_backup_in_a_collected_file_causes_a_copy(tmp_path):
     (tmp_path / "apt.prom").write_text("apt_upgrades_pending 1\n")
     names = ["backup.txt", "main.prom", "other.txt"]
     for name in names:
-        publish_metrics(tmp_path / name, TEXT, Path("/backups", name))
+        publish_metrics(tmp_path / name, TEXT, Path("/backups", name), pytest.fail)
     assert sorted(files_in(tmp_path)) == ["apt.prom", *names]
 
 
