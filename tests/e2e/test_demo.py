@@ -51,14 +51,14 @@ class Demo:
 
 
 @contextmanager
-def demo(tmp_path, *words):
+def demo(tmp_path, *words, **variables):
     folder, output = tmp_path / "files", tmp_path / "output"
     folder.mkdir()
     with output.open("w") as file:
         process = subprocess.Popen(
             [ours_binary("etcd"), "demo", *words],
             cwd=folder,
-            env=clean_environment({"TMPDIR": str(folder), "ETCD_NAME": "of-another-member"}),
+            env=clean_environment({"TMPDIR": str(folder), "ETCD_NAME": "of-another-member", **variables}),
             stdout=file,
             stderr=file,
             start_new_session=True,
@@ -97,6 +97,12 @@ def test_the_leader_is_killed_as_in_the_tutorial(tmp_path):
     printed = without_numbers(running.output.read_text())
     assert printed[: introduction.count("\n")] == without_numbers(introduction)
     assert set(printed) == set(without_numbers(introduction + events))
+
+
+def test_its_commands_do_not_reach_the_cluster_of_a_context(tmp_path):
+    with demo(tmp_path, "--members=1", ETCDCTL_CONTEXT="production") as running:
+        assert running.wait_for(r"In another terminal:\n(.*)\n")[1] == "  unset ETCDCTL_CONTEXT"
+        running.assert_ends_without_a_trace(signal.SIGINT)
 
 
 def test_a_removed_member_is_not_started_again(tmp_path):

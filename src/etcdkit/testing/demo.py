@@ -8,6 +8,7 @@ Rules
 from __future__ import annotations
 
 import argparse
+import os
 import re
 import signal
 import sys
@@ -19,7 +20,7 @@ from etcdkit.testing.cluster import EtcdCluster
 from etcdkit.testing.member import EtcdMember, NotStarted
 
 MEMBERS_DEFAULT: Final = 3
-# With a line for each member, the introduction has at most 15 lines.
+# With a line for each member, the introduction has about 15 lines.
 MEMBERS_MAX: Final = 9
 RESTART_SECONDS: Final = 5
 LOOK_SECONDS: Final = 0.1
@@ -121,6 +122,8 @@ def _introduce(cluster: EtcdCluster) -> str:
         *(f"  {member.name}  {member.endpoint}  pid {member.pid}" for member in cluster.members),
         f"Dashboard: http://{cluster.endpoints[0]}/dashboard/",
         "In another terminal:",
+        # That terminal probably has the variable, too, and a context overrides the endpoints.
+        *(["  unset ETCDCTL_CONTEXT"] if os.environ.get("ETCDCTL_CONTEXT") else []),
         f"  export ETCDCTL_ENDPOINTS={','.join(cluster.endpoints)}",
         "  etcdctl put greeting hello",
     ]
