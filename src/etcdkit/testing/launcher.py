@@ -46,7 +46,8 @@ class Launcher:
 
     def run(self) -> None:
         """Answer requests until the input ends, then kill what still runs."""
-        with self._control.makefile("r") as requests:
+        # The connection breaks if the tests are killed before they have read an answer.
+        with contextlib.suppress(ConnectionError), self._control.makefile("r") as requests:
             for line in requests:
                 answer = self._handle(json.loads(line))
                 self._control.sendall(json.dumps(answer).encode() + b"\n")
