@@ -75,6 +75,12 @@ def advice_for(error: ModuleNotFoundError) -> str:
     return f"this needs the libraries of a server: {INSTALL}"
 
 
+def lacks_server_libraries() -> bool:
+    # `find_spec` raises for a stub that a project's tests have put into sys.modules.
+    not_imported = [name for name in SERVER_LIBRARIES if sys.modules.get(name) is None]
+    return any(find_spec(name) is None for name in not_imported)
+
+
 def advice_before(program: str) -> str:
     """Return what to install before `program` can run; nothing if all libraries are there."""
     if sys.platform == "win32":
@@ -83,7 +89,7 @@ def advice_before(program: str) -> str:
         from etcdkit.base.reinstall import describe_compiling  # its imports would slow down every start
 
         return f"{program} needs a compiled installation for {VARIABLE}=nghttp2: {describe_compiling()}"
-    if any(find_spec(name) is None for name in SERVER_LIBRARIES):
+    if lacks_server_libraries():
         return f"{program} needs the libraries of a server: {INSTALL}"
     return ""
 

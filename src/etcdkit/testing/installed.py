@@ -9,10 +9,9 @@ import shutil
 import subprocess
 import sys
 from dataclasses import dataclass
-from importlib.util import find_spec
 from typing import Final
 
-from etcdkit.cli.programs import SERVER_LIBRARIES
+from etcdkit.cli.programs import lacks_server_libraries
 
 # Only ends a program that hangs.
 VERSION_SECONDS: Final = 60.0
@@ -26,7 +25,7 @@ class InstalledEtcd:
 
 def needs_another_etcd() -> bool:
     """Return whether this environment lacks the extra `server`, and could start another program instead."""
-    return sys.platform != "win32" and any(find_spec(name) is None for name in SERVER_LIBRARIES)
+    return sys.platform != "win32" and lacks_server_libraries()
 
 
 @functools.cache

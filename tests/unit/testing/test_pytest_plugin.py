@@ -111,6 +111,14 @@ def test_without_the_libraries_the_first_working_etcd_on_the_path_runs(tmp_path,
     assert f"runs {upstream.resolve()}\n" in done.stdout and "1 passed" in done.stdout
 
 
+def test_a_project_may_replace_a_library_with_a_stub(tmp_path):
+    (tmp_path / "conftest.py").write_text("import sys, types; sys.modules['lmdb'] = types.ModuleType('lmdb')")
+
+    done = run_pytest(tmp_path, USES_ETCD)
+
+    assert "1 passed" in done.stdout, done.stdout
+
+
 def test_with_the_libraries_the_path_does_not_matter(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(reference_binary("etcd").parent))
 
