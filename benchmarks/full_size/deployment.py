@@ -21,6 +21,8 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 # No step takes longer, not even at 16 GB.
 STEP_SECONDS_MAX: Final = 3600.0
 POLL_SECONDS: Final = 0.02
+# A purge that has removed no file for so long is over.
+PURGE_QUIET_SECONDS: Final = 3.0
 # The largest store, and the updates of a whole round.
 QUOTA_BYTES: Final = 32 << 30
 
@@ -62,6 +64,13 @@ class Node:
         process, self.process = self.process, None
         if process is not None:
             end_process(process)
+
+    def wait_for_purge(self) -> None:
+        """A start removes old WAL files while it serves. After a bulk load, that is a gigabyte."""
+        before = None
+        while (names := set(self.data.glob("member/wal/*"))) != before:
+            before = names
+            time.sleep(PURGE_QUIET_SECONDS)
 
     def call(self, path: bytes, message: bytes = b"") -> bytes:
         with BlockingChannel(self.address) as channel:

@@ -90,6 +90,7 @@ class KubernetesStore:
                 deployment.past_revision = load(channel, scale)
             deployment.leader.stop()
             restart(deployment)  # frees the loader's memory, and removes its surplus of WAL files
+            deployment.leader.wait_for_purge()
             print(f"    {contender.value}: loaded in {time.monotonic() - begin:.1f} s", flush=True)
             by_step = {step: self._try_step(deployment, step) for step in steps}
         samples = {self.row_of(step).name: sample for step, sample in by_step.items()}
