@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from benchmarks import messages
+from benchmarks.clients.protocol import PodJob
 from benchmarks.process import BenchError
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingCall, BlockingChannel
@@ -52,6 +53,9 @@ class Scale:
         pod_record_bytes = sum(self.pod_bytes) // 2 + RECORD_BYTES
         value_bytes = pod_record_bytes * 4 / 3 + self.events_per_pod * (EVENT_BYTES + RECORD_BYTES)
         return int(self.pods * value_bytes / PAGE_FILL)
+
+    def updates_at(self, address: str) -> PodJob:
+        return PodJob(address=address, pods=self.pods, pod_bytes=self.pod_bytes, per_second=self.updates_per_second)
 
 
 FULL: Final = Scale(name="full", pods=150_000, updates_per_second=300)

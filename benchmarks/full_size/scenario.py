@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from benchmarks.clients.protocol import PodJob, ready_client
+from benchmarks.clients.protocol import ready_client
 from benchmarks.full_size.deployment import Deployment
 from benchmarks.full_size.objects import FULL, Scale, load
 from benchmarks.full_size.steps import JOIN, PACKED, PROCEDURE, REPAIR, STEPS, UNPAGED, Step, restart
@@ -118,14 +118,7 @@ class KubernetesStore:
         if step in UNPAGED[1:]:  # its peak must not be what the list before it has left
             deployment.leader.stop()
             restart(deployment)
-        scale = deployment.scale
-        job = PodJob(
-            address=deployment.leader.address,
-            pods=scale.pods,
-            pod_bytes=scale.pod_bytes,
-            per_second=scale.updates_per_second,
-        )
-        with ready_client("pods", job) as updater:
+        with ready_client("pods", deployment.scale.updates_at(deployment.leader.address)) as updater:
             updater.begin()
             sample = _measure_usage(deployment, step)
             updates = updater.end()

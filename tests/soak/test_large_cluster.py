@@ -11,7 +11,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from benchmarks.clients.protocol import PodJob, ready_client
+from benchmarks.clients.protocol import ready_client
 from benchmarks.full_size.deployment import QUOTA_BYTES, STEP_SECONDS_MAX
 from benchmarks.full_size.objects import LARGEST_SCALES, PODS, PODS_END, load
 from benchmarks.full_size.steps import corrupt
@@ -48,15 +48,8 @@ class Routine:
     @contextmanager
     def step(self, name):
         """A fault does not end the run, which takes long."""
-        scale = self.scale
-        job = PodJob(
-            address=self.leader.endpoint,
-            pods=scale.pods,
-            pod_bytes=scale.pod_bytes,
-            per_second=scale.updates_per_second,
-        )
         began = time.monotonic()
-        with ready_client("pods", job) as updater:
+        with ready_client("pods", self.scale.updates_at(self.leader.endpoint)) as updater:
             updater.begin()
             yield
             updates = updater.end()

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from benchmarks.clients.protocol import PodJob, ready_client
+from benchmarks.clients.protocol import ready_client
 from benchmarks.full_size.objects import PODS, SCALES, load
 from benchmarks.full_size.steps import corrupt
 from benchmarks.turns import running_on
@@ -34,10 +34,7 @@ def read_row(name):
 
 @contextmanager
 def updating(member, scale):
-    job = PodJob(
-        address=member.endpoint, pods=scale.pods, pod_bytes=scale.pod_bytes, per_second=scale.updates_per_second
-    )
-    with ready_client("pods", job) as updater:
+    with ready_client("pods", scale.updates_at(member.endpoint)) as updater:
         updater.begin()
         yield
         updates = updater.end()
