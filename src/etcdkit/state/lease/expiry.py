@@ -1,7 +1,7 @@
 """Lease expiry on the leader: finds expired leases, and limits how fast they are revoked.
 
-    ExpiryQueue    deadlines in a heap, one entry per lease; a renewed lease keeps its old entry, which is corrected
-                   when it comes to the top, so a renewal costs no heap operation
+    ExpiryQueue    deadlines in a heap; a renewed lease keeps its old entry, which is corrected when it comes to the
+                   top, so only a renewal that moves a deadline earlier adds an entry
     RevokePacer    how fast revokes of expired leases may be proposed
 
 Upstream: lease.LeaseExpiredNotifier, lessor.revokeExpiredLeases, EtcdServer.revokeExpiredLeases.
