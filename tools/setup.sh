@@ -121,9 +121,17 @@ discard_build_with_other_flags() {
 
 is_built() { is_done extensions "$sources" && [ $pure = 1 -o -f build/compiled-sources.sha256 ]; }
 
+has_binding() { grep -qs "^$binding" .venv/.etcdkit-extensions; }
+
+# A binding that is current stays if this shell could not make another one.
 remove_extensions() {
-  rm -f .venv/.etcdkit-extensions src/etcdkit/transport/http2/_nghttp2.*.so
-  .venv/bin/python tools/compiled.py remove
+  if [ -n "$missing" ] && has_binding; then
+    .venv/bin/python tools/compiled.py remove
+    mark_done extensions "$binding"
+  else
+    rm -f .venv/.etcdkit-extensions src/etcdkit/transport/http2/_nghttp2.*.so
+    .venv/bin/python tools/compiled.py remove
+  fi
 }
 
 build_extensions() {
@@ -187,7 +195,8 @@ if [ -f "$remembered" ] || [ "$want$choice" = run -a ! -f build/compiled-sources
 fi
 
 settings=$(.venv/bin/python tools/compiled.py requirements cython mypyc | hash_of - setup.py tools/mypyc.ini)
-sources="$settings $(hash_of src/etcdkit/transport/http2/*.p[yx][xdi])"
+binding="$settings $(hash_of src/etcdkit/transport/http2/*.p[yx][xdi])"
+sources=$binding
 [ $pure = 1 ] || sources="$sources $(.venv/bin/python tools/compiled.py digest)"
 discard_build_with_other_settings
 if [ -n "$apt_job" ]; then
@@ -211,8 +220,10 @@ fi
 if ! is_built; then
   echo "etcdkit cannot be compiled here. To compile it (Debian's names): sudo apt-get install$missing" >&2
   [ "$choice" != 0 ] || exit 1
+fi
+if ! has_binding; then
   echo "going on without: members run on h2, which is too slow for production" >&2
-elif [ $pure = 1 ]; then
+elif is_done extensions "$binding"; then
   echo 'etcdkit runs uncompiled, at about half its speed: `make build` compiles it, in two minutes' >&2
 fi
 if optional=$(list_missing_for_tests) && [ -n "$optional" ]; then

@@ -138,8 +138,22 @@ def test_without_a_compiler_a_build_stays_until_it_is_stale(set_up, tmp_path):
     assert set_up("dev") == []
 
     (tmp_path / "hot.py").write_text("2")
-    assert set_up("dev") == ["h2"]
+    assert set_up("dev") == ["uncompiled"]
     assert not (tmp_path / "build/compiled-sources.sha256").exists()
+
+
+def test_without_a_compiler_the_binding_stays_until_its_own_source_changes(set_up, run_script, tmp_path):
+    set_up("run")
+    binding = tmp_path / "src/etcdkit/transport/http2/_nghttp2.abi.so"
+    binding.parent.mkdir(parents=True)
+    binding.touch()
+    (tmp_path / "no-compiler").touch()
+
+    assert run_script("run", ETCDKIT_PURE="0").returncode == 1
+    assert set_up("dev") == ["libraries", "uncompiled"] and binding.exists()
+
+    binding.with_name("_nghttp2.pyx").write_text("2")
+    assert set_up("run") == ["h2"] and not binding.exists()
 
 
 @pytest.mark.parametrize(
