@@ -6,6 +6,7 @@ import functools
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -43,14 +44,23 @@ def _read_title(path: str) -> str:
     # As for a member: a variable such as ETCD_VERSION would be taken for a flag.
     environment = {name: text for name, text in os.environ.items() if not name.startswith("ETCD_")}
     try:
-        printed = subprocess.check_output(
+        with subprocess.Popen(
             [path, "--version"],
             stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
             env=environment,
-            timeout=VERSION_SECONDS,
-        ).decode(errors="replace")
+            start_new_session=True,
+        ) as process:
+            try:
+                printed = process.communicate(timeout=VERSION_SECONDS)[0].decode(errors="replace")
+            except BaseException:
+                # A script that ignores its arguments has started a member.
+                os.killpg(process.pid, signal.SIGKILL)
+                raise
     except (OSError, subprocess.SubprocessError):
+        return ""
+    if process.returncode:
         return ""
     if release := re.search(r"^etcdkit release: (\S+)", printed, re.MULTILINE):
         return f"etcdkit {release[1]}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from importlib.machinery import SourceFileLoader
@@ -11,8 +12,8 @@ import pytest
 
 from etcdkit import Client
 from etcdkit.base.version import RELEASE
-from etcdkit.testing import EtcdServer
-from tests.patience import PATIENCE_SECONDS
+from etcdkit.testing import EtcdServer, installed
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import reference_binary
 
 SCRIPT = """
@@ -109,6 +110,21 @@ def test_without_the_libraries_the_first_working_etcd_on_the_path_runs(tmp_path,
 
     assert f"\netcd: upstream etcd 3.5.1, {upstream}\n" in done.stdout
     assert f"runs {upstream.resolve()}\n" in done.stdout and "1 passed" in done.stdout
+
+
+def test_a_script_that_ignores_its_arguments_leaves_nothing_running(tmp_path, monkeypatch):
+    script, held = tmp_path / "etcd", tmp_path / "held"
+    script.write_text(f"#!/bin/sh\nsleep {2 * PATIENCE_SECONDS} >{held}\nexit")
+    script.chmod(0o755)
+    os.mkfifo(held)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.defpath}")
+    monkeypatch.setattr(installed, "VERSION_SECONDS", 1)
+
+    with open(os.open(held, os.O_RDONLY | os.O_NONBLOCK), "rb", buffering=0) as pipe:
+        found = installed.find_on_path.__wrapped__()
+        wait_until(lambda: pipe.read(1) == b"", "the script's child has ended")
+
+    assert found is None or found.path != str(script)
 
 
 def test_a_project_may_replace_a_library_with_a_stub(tmp_path):
