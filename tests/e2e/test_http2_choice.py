@@ -60,11 +60,12 @@ def test_without_the_binding_a_member_and_a_proxy_serve_and_warn_once(without_bi
     assert "etcdkit HTTP/2: h2" in run_version(without_binding, "").stdout.splitlines()
 
 
-def test_a_member_that_must_use_the_binding_does_not_start_without_it(without_binding):
-    done = run_version(without_binding, "nghttp2")
+@pytest.mark.parametrize("wanted", ["nghttp2", "nghttp"])
+def test_a_member_that_must_use_the_binding_does_not_start_without_it(without_binding, wanted):
+    done = run_version(without_binding, wanted)
 
     assert (done.returncode, done.stderr.count("\n")) == (1, 1)
-    assert done.stderr.startswith("etcd needs a compiled installation for ETCDKIT_HTTP2=nghttp2: install ")
+    assert done.stderr.startswith(f"etcd needs a compiled installation for ETCDKIT_HTTP2={wanted}: install ")
 
 
 @needs_binding

@@ -85,10 +85,12 @@ def advice_before(program: str) -> str:
     """Return what to install before `program` can run; nothing if all libraries are there."""
     if sys.platform == "win32":
         return f"{program} {NOT_ON_WINDOWS}"
-    if program != "etcdutl" and os.environ.get(VARIABLE) == "nghttp2" and find_binding_fault():
+    wanted = os.environ.get(VARIABLE, "")
+    # A misspelled value must not turn the demand off.
+    if program != "etcdutl" and wanted not in ("", "h2") and find_binding_fault():
         from etcdkit.base.reinstall import describe_compiling  # its imports would slow down every start
 
-        return f"{program} needs a compiled installation for {VARIABLE}=nghttp2: {describe_compiling()}"
+        return f"{program} needs a compiled installation for {VARIABLE}={wanted}: {describe_compiling()}"
     if lacks_server_libraries():
         return f"{program} needs the libraries of a server: {INSTALL}"
     return ""
