@@ -3,6 +3,7 @@
 import asyncio
 import socket
 import subprocess
+import time
 from contextlib import AsyncExitStack, ExitStack
 from functools import partial
 from types import SimpleNamespace
@@ -16,6 +17,8 @@ from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
+from etcdkit.client.rpc import caller
+from etcdkit.client.rpc.client import RpcClient
 from etcdkit.testing import EtcdCluster
 from tests.e2e.followers import Follower
 from tests.harness import clean_environment
@@ -85,6 +88,20 @@ def test_a_command_that_times_out_without_a_quorum_says_so(password):
 
         for words in ("get", "key"), ("put", "key", "value"), ("ls",), ("usage",):
             wait_until(partial(names_cause, *words))
+
+
+def test_the_question_for_the_cause_adds_only_a_part_of_the_timeout(monkeypatch):
+    monkeypatch.setattr(caller, "ANSWER_SECONDS", 10 * PATIENCE_SECONDS)
+    with EtcdCluster(1) as cluster, RpcClient([cluster.members[0].endpoint], command_timeout=1) as client:
+        client.on_no_leader = pytest.fail
+        client.kv.put(b"key", b"value", timeout=PATIENCE_SECONDS)
+        cluster.members[0].pause()
+        began_at = time.monotonic()
+
+        with pytest.raises(EtcdError, match="deadline exceeded"):
+            client.kv.put(b"key", b"value")
+
+        assert time.monotonic() - began_at < PATIENCE_SECONDS
 
 
 def wait_line(pipe, text):

@@ -53,6 +53,8 @@ if TYPE_CHECKING:
 COMMAND_SECONDS_DEFAULT: Final = 5.0
 # A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
 LOGIN_PATIENCE_FACTOR: Final = 2
+# The part of a command's timeout that the question for its cause may add.
+QUESTION_SHARE: Final = 0.1
 
 Report = Callable[[int, EtcdError], None]
 _VERSION_FIELD: Final = (b"client-api-version", VERSION.encode())
@@ -175,11 +177,13 @@ class AsyncCaller:
         has_connected = not error.is_unsent or error.reason == NoLeader.text
         if self.on_no_leader is None or not (is_late and has_connected):
             return
-        address = ""
+        # The caller's time is over already, and a silent member uses up all that the question gets.
+        seconds = min(ANSWER_SECONDS, (self._command_timeout or inf) * QUESTION_SHARE)
+        address, deadline = "", monotonic() + seconds
         try:
-            connection = await self.connected(monotonic() + ANSWER_SECONDS)
+            connection = await self.connected(deadline)
             address, metadata = connection.endpoint.shown, call_metadata(b"", needs_leader=True)
-            await connection.channel.unary(method.MAINTENANCE_STATUS.path, b"", ANSWER_SECONDS, metadata)
+            await connection.channel.unary(method.MAINTENANCE_STATUS.path, b"", deadline - monotonic(), metadata)
         except EtcdError as refusal:
             if classify(refusal) is Failure.NO_LEADER:
                 self.on_no_leader(address)
