@@ -9,7 +9,7 @@ With a context (see `client.contexts`), its table takes the place of the connect
 
 from __future__ import annotations
 
-from collections.abc import Mapping, MutableMapping
+from collections.abc import Mapping, MutableMapping, Sequence
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
 VARIABLE_PREFIX: Final = "ETCDCTL_"
 CONTEXT_VARIABLE: Final = "ETCDCTL_CONTEXT"
+SERVER_VARIABLES: Final = (CONTEXT_VARIABLE, "ETCDCTL_DISCOVERY_SRV", "ETCDCTL_ENDPOINTS")
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
 # As in etcd's client: larger requests are refused without being sent.
@@ -126,6 +127,15 @@ class Session(CommandSession):
     def warn(self, text: str) -> None:
         self.print_error(f"Warning: {text}\n")
 
+    def warn_of_inherited_servers(self, program: Sequence[str]) -> None:
+        """Say so if the variables that --context overrides could lead a child program to another cluster."""
+        if not (program and self.flags.is_given("context")):
+            return
+        if self.environment.get(CONTEXT_VARIABLE) == self.context:
+            return
+        if names := [name for name in SERVER_VARIABLES if self.environment.get(name)]:
+            self.warn(f"the command inherits {', '.join(names)}, but not --context: it may reach another cluster")
+
     def ask_secrets(self) -> None:
         """Ask now for the password and the key's passphrase, if they are needed. Both are remembered."""
         self._credentials()
@@ -218,7 +228,9 @@ class Session(CommandSession):
         verify = bool(side) or not self.flags.boolean("insecure-skip-tls-verify")
         server_name = "" if side else self._server_name
         if not (cert or key or authority or server_name) and self.flags.boolean(side + "insecure-transport"):
-            if verify or not any(text.startswith("https:") for text in self.endpoints):
+            # In a context, this key turns TLS on, as it does for the Python client.
+            has_tls = "insecure-skip-tls-verify" in self.from_context
+            if verify or not (has_tls or any(text.startswith("https:") for text in self.endpoints)):
                 return None
         from etcdkit.cli.common.tls import client_context
 

@@ -120,7 +120,9 @@ def _parse_line(session: Session, words: list[str]) -> WatchCommand:
         flags = _LINE_FLAGS.parse(words)
     except FlagError as error:
         raise Exit(BAD_ARGS, str(error)) from None
-    return parse_watch(flags, session.environment)
+    watch = parse_watch(flags, session.environment)
+    session.warn_of_inherited_servers(watch.command)
+    return watch
 
 
 async def _print_events(session: Session, watcher: AsyncWatcher, watch: WatchCommand) -> None:

@@ -109,6 +109,37 @@ def test_servers_come_from_the_flags_or_from_the_context(monkeypatch):
         _ = settled("--context=dns").endpoints
 
 
+def test_skipping_verification_turns_tls_on_as_in_the_python_client(file):
+    file.write_text('[lab]\nendpoints = "a:1"\ninsecure-skip-tls-verify = true')
+
+    assert settled("--context=lab").ssl_context()
+    assert settled("--endpoints=a:1 --insecure-skip-tls-verify").ssl_context() is None  # as in earlier releases
+
+
+@pytest.mark.parametrize("command", ["lock x true", "watch x -- true"])
+@pytest.mark.parametrize(
+    ("flags", "variables", "is_warned"),
+    [
+        ("--context=prod", {"CONTEXT": "dns"}, True),
+        ("--context=prod", {"ENDPOINTS": "unix:///none/b"}, True),
+        ("--context=prod", {"CONTEXT": "prod", "ENDPOINTS": "unix:///none/b"}, False),
+        ("--context=prod", {}, False),
+        ("", {"CONTEXT": "prod"}, False),
+    ],
+)
+def test_a_child_that_may_reach_another_cluster_is_warned_of(
+    file, monkeypatch, capsys, command, flags, variables, is_warned
+):
+    file.write_text('[prod]\nendpoints = "unix:///none/a"\ncacert = "missing.pem"')
+    for name, text in variables.items():
+        monkeypatch.setenv(f"ETCDCTL_{name}", text)
+
+    with pytest.raises(Exit, match=r"missing\.pem"):
+        run(f"{flags} {command}".split())
+
+    assert ("but not --context: it may reach another cluster" in capsys.readouterr().err) == is_warned
+
+
 def test_api_2_refuses_a_context(capfd):
     assert run_api_2(["--endpoints=unix://none", "get", "a"], {"ETCDCTL_CONTEXT": "prod"}) != 0
     assert "API 2 has no contexts" in capfd.readouterr().err
