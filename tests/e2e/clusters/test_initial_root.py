@@ -307,6 +307,13 @@ def test_a_configuration_file_does_not_hide_the_setting(tmp_path, capfd, flags, 
     assert prepared.config.initial_root_password_file == "other"
 
 
+@pytest.mark.parametrize(("flags", "is_warned"), [([], False), (["--initial-root-password-file="], True)])
+def test_an_empty_flag_is_warned_of(tmp_path, capfd, flags, is_warned):
+    close_logger(prepare(["etcd", f"--data-dir={tmp_path / 'data'}", *flags], {}).log)
+
+    assert ("a new cluster starts without authentication" in capfd.readouterr().err) == is_warned
+
+
 def test_a_password_that_is_lost_before_it_was_set_stops_the_member(tmp_path):
     with plan_cluster(tmp_path, (OURS, flags_for(tmp_path, "secret")), (reference_binary("etcd"), [])) as cluster:
         member, other = cluster.members

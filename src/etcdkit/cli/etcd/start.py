@@ -44,6 +44,7 @@ DEFAULT_DATA_DIR_VARIABLE: Final = "ETCDKIT_DEFAULT_DATA_DIR"
 
 # Only the owner has access, as in etcd.
 DATA_DIRECTORY_MODE: Final = 0o700
+ROOT_PASSWORD_FLAG: Final = "initial-root-password-file"
 SHADOWED_TEXT: Final = (
     "conflicting environment variable is shadowed by corresponding command-line flag "
     "(either unset environment variable or disable flag))"
@@ -154,6 +155,8 @@ def _gather(
     add_variables(parsed, environment, log)
     for name in parsed.ignored:
         log_warn(log, "flag is no longer supported; ignoring it", flag=f"-{name}")
+    if parsed.values.get(ROOT_PASSWORD_FLAG) == "":  # as from a shell's variable that is not set
+        log_warn(log, f"--{ROOT_PASSWORD_FLAG} is empty, so a new cluster starts without authentication")
     return config_of_flags(parsed)
 
 
@@ -161,7 +164,7 @@ def _refuse_ignored_root_password(
     parsed: ParsedServerFlags, environment: Mapping[str, str], of_file: ParsedServerFlags
 ) -> None:
     """Other settings beside a file are ignored, as in etcd. Without this one, a new cluster would stay open."""
-    name = "initial-root-password-file"
+    name = ROOT_PASSWORD_FLAG
     is_given = parsed.values.get(name) or environment.get(BY_NAME[name].variable)
     if is_given and not of_file.values.get(name):
         raise ConfigError(f"--{name} and its variable have no effect beside a configuration file; add the key {name}")
