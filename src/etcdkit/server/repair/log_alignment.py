@@ -81,15 +81,15 @@ class LogAlignment:
             if self.compared_after < record.revision <= state.revision
             and self._kept_values.get(record.key, 0) <= self._tail_after
         )
+        # The records with zeros that a put fits.
+        self.logged_zeros = frozenset(record for record in state.zeroed if record.digest in self._index_of)
+        self._index_of.clear()  # It has an item for each put, and a rescue keeps several alignments.
 
         # The ends are certain, and need no second witness.
         if is_from_nothing:
             self._anchors[:0] = [start] * _WITNESSES
         if state.index and all(gap.before is not None for gap in state.key_gaps):
             self._anchors += [end] * _WITNESSES
-
-    def has_put(self, digest: bytes) -> bool:
-        return digest in self._index_of
 
     def are_v3_writes(self, first: int, last: int) -> bool:
         """Return whether each of the lost entries `first` to `last` made a revision."""

@@ -153,7 +153,7 @@ class Trust:
     def _ask_log(self, record: PutRecord) -> LogVerdict:
         if record in self._alignment.unlogged:
             return LogVerdict.DISPROVES if self._alignment.is_complete else LogVerdict.DIFFERS
-        return LogVerdict.AGREES if self._alignment.has_put(record.digest) else LogVerdict.SILENT
+        return LogVerdict.AGREES if record in self._alignment.logged_zeros else LogVerdict.SILENT
 
     def _find_copies(self, witnesses: Iterable[Trust]) -> dict[PutRecord, Copy]:
         copies: dict[PutRecord, Copy] = {}
