@@ -72,6 +72,15 @@ def paste(command, typed=""):
     return done.stdout
 
 
+def restore_member(advice, member, members, **source):
+    """Run the advised restore for one of the new cluster's members, and start it."""
+    values = {**source, "NAME": member.name, "DATA_DIR": member._data_directory, "NEW_TOKEN": "new"}
+    values |= {"PEER_URL": member.peer_url, "ALL_MEMBERS": describe(members)}
+    command = re.search("`(etcdutl snapshot restore .*?)`", advice)[1]
+    paste(re.sub("[A-Z_]{4,}", lambda word: str(values[word[0]]), command))
+    member.launch()
+
+
 def test_the_disk_the_history_the_quota_and_the_users_of_one_member(tmp_path, monkeypatch):
     monkeypatch.setattr("etcdkit.admin.doctor.checks.OLD_REVISIONS_MAX", 2)
     slow = " ".join(f"{name}={value}" for name, value in slow_disk(tmp_path, 250).items())
@@ -133,7 +142,7 @@ def test_the_v2_api_and_the_peer_port(tmp_path):
         assert client.get("key").value == b"value"
 
 
-def test_a_lost_majority_then_too_few_members_then_their_versions_and_timing():
+def test_a_lost_majority_then_too_few_members_then_their_versions_and_timing(tmp_path):
     with EtcdCluster() as cluster, connect(cluster) as client:
         client.put("key", "value")
         survivor = cluster.leader()
@@ -142,15 +151,15 @@ def test_a_lost_majority_then_too_few_members_then_their_versions_and_timing():
             member.clear()
 
         with Client(survivor.endpoint, timeout=2) as hasty:
-            flags = flags_in(find(hasty, "quorum", "Only 1 of 3 voters answer"))
+            advice = find(hasty, "quorum", "Only 1 of 3 voters answer")
         survivor.kill()
-        usual = survivor._program
-        add_flags(survivor, flags)
-        survivor.launch()
-        survivor._program = usual  # Only once.
+        copy = survivor._data_directory.rename(tmp_path / "copy")
+        restore_member(advice, survivor, [survivor], COPY=copy)
 
         with Client(survivor.endpoint, timeout=PATIENCE_SECONDS) as alone:
             flags = flags_in(find(alone, "quorum", "1 of 1"), ALL_MEMBERS=describe(cluster.members))
+            assert "Give the new token also to members that join later" in advice
+            flags.append("--initial-cluster-token=new")
             add_flags(lost[0], ["--behave-as=3.6"])
             for member in lost:
                 add_flags(member, flags)

@@ -27,7 +27,7 @@ from tests.e2e.client.test_shared_client_url import overview_of_etcdctl
 from tests.e2e.clusters.test_equal_member_ids import try_both_roles
 from tests.e2e.diverged_store import replace_in_store
 from tests.e2e.doctor.test_doctor import PATIENT, ctl, only
-from tests.e2e.doctor.test_doctor_advice import add_flags, flags_in, paste, restart
+from tests.e2e.doctor.test_doctor_advice import add_flags, flags_in, paste, restart, restore_member
 from tests.e2e.slow_disk import changing_disk, set_sync_ms
 from tests.harness_cluster import STEADY_FLAG
 from tests.ours import ours_binary
@@ -230,19 +230,32 @@ def a_majority_is_lost_and_one_survivor_is_behind(operator):
         member.clear()
     advice = operator.ask("Only 2 of 4 voters answer")
 
-    says(advice, "stop the others", "on each", "highest log last term", "highest log last index", "Copy", "once")
+    says(advice, "stop the others", "on each", "highest log last term", "highest log last index")
     positions = {}
     for member in (behind, newest):
         member.kill()
         shown = paste(re.search("`(etcdutl .*?)`", advice)[1].replace("DATA_DIR", str(member._data_directory)))
         positions[member] = [int(re.search(rf"log last {name}: (\d+)", shown)[1]) for name in ("term", "index")]
-    chosen = max(positions, key=positions.get)
-    shutil.copytree(chosen._data_directory, "copy")
-    operator.force(chosen, flags_in(advice))
-    says(advice, "Add the others again, without their data")
     behind.heal()
-    operator.add_again(behind, [chosen])
     del operator.members[2:]
+    restore_from_directory(operator, advice, max(positions, key=positions.get))
+
+
+def restore_from_directory(operator, advice, chosen):
+    says(advice, "keep them off", "Copy that directory to each member", "move their own data aside", "On each", "start")
+    shutil.copytree(chosen._data_directory, "copy")
+    restore_all(operator, advice, COPY="copy")
+    with operator.connect() as client:
+        found = wait_until(lambda: client.rpc.kv.get(b"key"), ignoring=EtcdError)
+    assert found.header.revision > 10**9, "a watch must not take new revisions for those that it has seen"
+
+
+def restore_all(operator, advice, **source):
+    for member in operator.members:
+        member.kill()
+        move_aside(member)
+    for member in operator.members:
+        restore_member(advice, member, operator.members, **source)
 
 
 def only_a_learner_is_left(operator):
@@ -251,10 +264,11 @@ def only_a_learner_is_left(operator):
     voter.clear()
     advice = operator.ask("No endpoint lists the members (", advising="correct --endpoints")
     says(advice, "gone for good", "that are left to --endpoints, learners too")
-    advice = operator.ask("No endpoint lists the members (", voter, learner, advising="--force-new-cluster")
+    advice = operator.ask("No endpoint lists the members (", voter, learner, advising="snapshot restore")
     says(advice, "stop the others, learners too")
-    operator.force(learner, flags_in(advice))
+    learner.kill()
     operator.members[:] = [learner]
+    restore_from_directory(operator, advice, learner)
 
 
 def a_second_voter_was_added_but_not_started(operator):
@@ -296,15 +310,7 @@ def two_members_were_forced_to_be_new_clusters(operator):
 def unite(operator, advice):
     assert "+ second" in paste(advice)
     says(advice, "choose one file", "stop all members", "move their data aside", "On each", "Start", "put the keys")
-    for member in operator.members:
-        member.kill()
-        move_aside(member)
-    for member in operator.members:
-        values = {"FILE": "side1.db", "NAME": member.name, "DATA_DIR": member._data_directory, "NEW_TOKEN": "new"}
-        values |= {"PEER_URL": member.peer_url, "ALL_MEMBERS": describe(operator.members)}
-        command = re.search("`(etcdutl .*?)`", advice)[1]
-        paste(re.sub("[A-Z_]{4,}", lambda word, values=values: str(values[word[0]]), command))
-        member.launch()
+    restore_all(operator, advice, FILE="side1.db")
     operator.put("second", "2")
 
 
@@ -434,7 +440,7 @@ def test_a_mistyped_port_is_no_reason_to_force_a_new_cluster(hangs):
 
             def has_right_advice():
                 [finding] = admin.diagnose(client).findings
-                return ("correct --endpoints" in finding.command, "--force" in finding.command) == (not hangs, hangs)
+                return ("correct --endpoints" in finding.command, "restore" in finding.command) == (not hangs, hangs)
 
             wait_until(has_right_advice)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.admin.doctor.checks import CHECKS, check_is_complete
+from etcdkit.admin.doctor.checks import CHECKS, check_is_complete, check_space
 from etcdkit.admin.doctor.facts import ClusterFacts, MemberFacts
 from etcdkit.admin.doctor.roles import RoleView
 from etcdkit.admin.doctor.split_brain import LogReading, describe_split
@@ -232,3 +232,13 @@ def test_a_missing_permission_is_not_advised_a_longer_timeout():
     facts.note_unchecked("the hash of m1: etcdserver: permission denied", "hashes")
     [finding] = check_is_complete(facts, [])
     assert finding.command.startswith("etcdctl --endpoints=a:1 --user=root doctor")
+
+
+@pytest.mark.parametrize(("is_learner", "command"), [(False, "defrag --cluster --rolling"), (True, "etcdutl defrag")])
+def test_a_learner_is_defragmented_offline(is_learner, command):
+    sparse = member(2)
+    sparse.member.isLearner, sparse.status.dbSize, sparse.status.dbSizeInUse = is_learner, 2**31, 2**20
+
+    [finding] = check_space(cluster(member(1), sparse))
+
+    assert command in finding.command

@@ -7,6 +7,7 @@ from typing import Final
 
 from etcdkit.admin.doctor.facts import ClusterFacts, MemberFacts
 from etcdkit.base.ids import format_id
+from etcdkit.base.quorum_advice import RESTORE_FLAGS
 
 # All removals come first: a wrong member must not pass its data on, and a stopped one may be missed for the quorum.
 REPLACE_MEMBERS: Final = "remove all wrong members from the cluster, move their data aside, and add them again"
@@ -14,10 +15,6 @@ REPLACE_MEMBERS: Final = "remove all wrong members from the cluster, move their 
 FIND_MEMBERS: Final = (
     "systemctl start etcd  # on the members; if they run, correct --endpoints and the flags for TLS. If they are gone "
     "for good, add the members that are left to --endpoints, learners too"
-)
-_RESTORE: Final = (
-    "etcdutl snapshot restore FILE --name=NAME --data-dir=DATA_DIR --initial-advertise-peer-urls=PEER_URL "
-    "--initial-cluster=ALL_MEMBERS --initial-cluster-token=NEW_TOKEN --bump-revision=1000000000 --mark-compacted"
 )
 
 
@@ -55,7 +52,8 @@ def unite_clusters(facts: ClusterFacts) -> str:
     files = {f"side{number}.db": endpoint for number, endpoint in enumerate(endpoints, 1)}
     return (
         f"{_save_and_compare(facts, files)}  # stop the clients first. Then choose one file, stop all members, and "
-        f"move their data aside. On each, run `{_RESTORE}`. Start them, and put the keys that only other files have"
+        f"move their data aside. On each, run `etcdutl snapshot restore FILE {RESTORE_FLAGS}`. Start them, and put "
+        "the keys that only other files have"
     )
 
 

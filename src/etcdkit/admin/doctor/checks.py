@@ -289,8 +289,10 @@ def check_space(facts: ClusterFacts) -> Iterator[Finding]:
         size, free = each.status.dbSize, each.status.dbSize - each.status.dbSizeInUse
         if 2 * free > size and (free > GAIN_BYTES_MIN or free > _quota(each) / 10 > 0):
             text = f"The store of {each.name} has {human_bytes(size)}, of which {human_bytes(free)} are unused."
-            command = f"{facts.etcdctl()} defrag --cluster --rolling --min-free=50%"
-            yield Finding(text, advice.after_quorum(facts, command))
+            command = advice.after_quorum(facts, f"{facts.etcdctl()} defrag --cluster --rolling --min-free=50%")
+            if each.member.isLearner:  # It refuses the request.
+                command = f"etcdutl defrag --data-dir=DATA_DIR  # on {each.name}, while it is stopped"
+            yield Finding(text, command)
 
 
 def check_disk(facts: ClusterFacts) -> Iterator[Finding]:
