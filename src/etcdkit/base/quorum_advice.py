@@ -2,20 +2,26 @@
 
 from typing import Final
 
-RESTORE_FLAGS: Final = (
-    "--name=NAME --data-dir=DATA_DIR --initial-advertise-peer-urls=PEER_URL --initial-cluster=ALL_MEMBERS "
-    "--initial-cluster-token=NEW_TOKEN --bump-revision=1000000000 --mark-compacted"
-)
+
+def describe_restore(source: str) -> str:
+    """Return the steps on each stopped member of the new cluster. Keep them in line with the manual's."""
+    return (
+        "On each, move its data directory aside, and the files of any --wal-dir. Run `etcdutl snapshot restore "
+        f"{source} --name=NAME --data-dir=DATA_DIR --initial-advertise-peer-urls=PEER_URL "
+        "--initial-cluster=ALL_MEMBERS --initial-cluster-token=NEW_TOKEN --bump-revision=1000000000 --mark-compacted`, "
+        "with its --wal-dir if it has one. Give the new files to the member's user. Once all are restored, start them. "
+        "Give the new token also to members that join later."
+    )
+
 
 # It names no member: a status has only the commit index, which may be highest at a member that lacks acknowledged
 # entries. And a member that was restarted without a quorum has its data, but does not answer.
 # Not --force-new-cluster: it reuses the revisions of lost writes, and upstream's drops acknowledged entries.
 RECOVER_QUORUM: Final = (
     "If the missing members are gone for good: keep them off, stop the others, learners too, and run `etcdutl inspect "
-    "DATA_DIR` on each. Choose the highest log last term, then the highest log last index. Copy that directory to each "
-    "member of the new cluster as COPY, and move their own data aside. On each, run `etcdutl snapshot restore COPY "
-    f"{RESTORE_FLAGS}`, and start it. If they have a --wal-dir, copy that, too, and add --from-wal-dir and --wal-dir. "
-    "Give the new token also to members that join later."
+    "DATA_DIR` on each, with its --wal-dir if it has one. Choose the highest log last term, then the highest log last "
+    "index. Copy that data directory as COPY to all members of the new cluster; copy any --wal-dir, too, and pass it "
+    f"to the restore as --from-wal-dir. {describe_restore('COPY')}"
 )
 
 OTHER_CLUSTER_IDS: Final = "have different cluster IDs"

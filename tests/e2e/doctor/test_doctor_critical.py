@@ -242,7 +242,7 @@ def a_majority_is_lost_and_one_survivor_is_behind(operator):
 
 
 def restore_from_directory(operator, advice, chosen):
-    says(advice, "keep them off", "Copy that directory to each member", "move their own data aside", "On each", "start")
+    says(advice, "keep them off", "Copy that data directory as COPY to all members")
     shutil.copytree(chosen._data_directory, "copy")
     restore_all(operator, advice, COPY="copy")
     with operator.connect() as client:
@@ -251,6 +251,7 @@ def restore_from_directory(operator, advice, chosen):
 
 
 def restore_all(operator, advice, **source):
+    says(advice, "move its data directory aside", "any --wal-dir", "with its --wal-dir", "the member's user", "start")
     for member in operator.members:
         member.kill()
         move_aside(member)
@@ -309,7 +310,7 @@ def two_members_were_forced_to_be_new_clusters(operator):
 
 def unite(operator, advice):
     assert "+ second" in paste(advice)
-    says(advice, "choose one file", "stop all members", "move their data aside", "On each", "Start", "put the keys")
+    says(advice, "choose one file", "stop all members", "On each", "put the keys")
     restore_all(operator, advice, FILE="side1.db")
     operator.put("second", "2")
 

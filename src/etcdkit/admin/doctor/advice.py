@@ -7,7 +7,7 @@ from typing import Final
 
 from etcdkit.admin.doctor.facts import ClusterFacts, MemberFacts
 from etcdkit.base.ids import format_id
-from etcdkit.base.quorum_advice import RESTORE_FLAGS
+from etcdkit.base.quorum_advice import describe_restore
 
 # All removals come first: a wrong member must not pass its data on, and a stopped one may be missed for the quorum.
 REPLACE_MEMBERS: Final = "remove all wrong members from the cluster, move their data aside, and add them again"
@@ -51,9 +51,8 @@ def unite_clusters(facts: ClusterFacts) -> str:
     endpoints = dict.fromkeys(reading.endpoint for reading in facts.log_readings)
     files = {f"side{number}.db": endpoint for number, endpoint in enumerate(endpoints, 1)}
     return (
-        f"{_save_and_compare(facts, files)}  # stop the clients first. Then choose one file, stop all members, and "
-        f"move their data aside. On each, run `etcdutl snapshot restore FILE {RESTORE_FLAGS}`. Start them, and put "
-        "the keys that only other files have"
+        f"{_save_and_compare(facts, files)}  # stop the clients first. Then choose one file, and stop all members. "
+        f"{describe_restore('FILE')} Then put the keys that only other files have"
     )
 
 
