@@ -101,6 +101,8 @@ class ContextFile:
             raise ValueError(f"{self.path}: context {name!r}: {error}") from None
         if "password" not in settings and ":" in settings.get("user", ""):
             settings["user"], _, settings["password"] = settings["user"].partition(":")
+        if settings.get("insecure-skip-tls-verify") == "true":  # TLS stays on if a flag replaces this key.
+            settings["insecure-transport"] = "false"
         return settings
 
     @property

@@ -228,9 +228,7 @@ class Session(CommandSession):
         verify = bool(side) or not self.flags.boolean("insecure-skip-tls-verify")
         server_name = "" if side else self._server_name
         if not (cert or key or authority or server_name) and self.flags.boolean(side + "insecure-transport"):
-            # In a context, this key turns TLS on, as it does for the Python client.
-            has_tls = "insecure-skip-tls-verify" in self.from_context
-            if verify or not (has_tls or any(text.startswith("https:") for text in self.endpoints)):
+            if verify or not any(text.startswith("https:") for text in self.endpoints):
                 return None
         from etcdkit.cli.common.tls import client_context
 

@@ -112,11 +112,16 @@ def test_servers_come_from_the_flags_or_from_the_context(monkeypatch):
 def test_skipping_verification_turns_tls_on_as_in_the_python_client(file):
     file.write_text('[lab]\nendpoints = "a:1"\ninsecure-skip-tls-verify = true')
 
-    assert settled("--context=lab").ssl_context()
+    for flag, is_verified in [
+        ("", False),
+        ("--insecure-skip-tls-verify", False),
+        ("--insecure-skip-tls-verify=0", True),
+    ]:
+        assert settled(f"--context=lab {flag}").ssl_context().check_hostname == is_verified
     assert settled("--endpoints=a:1 --insecure-skip-tls-verify").ssl_context() is None  # as in earlier releases
 
 
-@pytest.mark.parametrize("command", ["lock x true", "watch x -- true"])
+@pytest.mark.parametrize("command", ["lock x true", "watch x -- true", "snapshot save --keep=1 --after-save=true ."])
 @pytest.mark.parametrize(
     ("flags", "variables", "is_warned"),
     [
@@ -131,6 +136,7 @@ def test_a_child_that_may_reach_another_cluster_is_warned_of(
     file, monkeypatch, capsys, command, flags, variables, is_warned
 ):
     file.write_text('[prod]\nendpoints = "unix:///none/a"\ncacert = "missing.pem"')
+    monkeypatch.chdir(file.parent)
     for name, text in variables.items():
         monkeypatch.setenv(f"ETCDCTL_{name}", text)
 
