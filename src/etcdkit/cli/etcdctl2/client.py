@@ -37,6 +37,8 @@ HEALTH_PATH: Final = "/health?exclude=NOSPACE&exclude=CORRUPT"
 NO_LEADER_REASON: Final = b"RAFT NO LEADER"
 # For the question after a timeout. A member without a leader answers it at once.
 EXPLAIN_SECONDS: Final = 1.0
+# A silent member uses up all that the question gets, so it may add only this part to the time of the request.
+EXPLAIN_SHARE: Final = 0.1
 
 
 class ClientError(Exception):
@@ -127,10 +129,12 @@ class ClientV2:
     def ask(self, request: V2ClientRequest, until: float = inf, *, is_sent_once: bool = False) -> HttpAnswer:
         """Return the first answer. `until` is a time of time.monotonic. Raise ClientError."""
         self._has_timed_out = False
+        began_at = monotonic()
         try:
             return self._ask_in_turn(request, until, is_sent_once=is_sent_once)
         except ClientError:
-            if self._has_timed_out and isinstance(self.find_fault(EXPLAIN_SECONDS), NoLeader):
+            seconds = min(EXPLAIN_SECONDS, (monotonic() - began_at) * EXPLAIN_SHARE)
+            if self._has_timed_out and isinstance(self.find_fault(seconds), NoLeader):
                 print_error("The member has no leader: it cannot reach a quorum.")
             raise
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from math import inf
 from time import monotonic
 
@@ -9,6 +10,7 @@ import pytest
 
 from etcdkit.cli.etcdctl2.client import ClientError, ClientV2, ClusterUnavailable, CommandTimedOut, V2ClientRequest
 from tests.harness import free_port
+from tests.patience import PATIENCE_SECONDS
 from tests.unit.admin.test_http import no_tls
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 
@@ -71,3 +73,13 @@ def test_redirections_are_followed_but_not_for_ever() -> None:
 def test_the_deadline_of_the_command_ends_the_search() -> None:
     with pytest.raises(CommandTimedOut, match="^context deadline exceeded$"):
         client(DEAD).ask(GET, monotonic() - 1)
+
+
+def test_the_question_after_a_timeout_adds_only_a_part_of_it(monkeypatch):
+    monkeypatch.setattr("etcdkit.cli.etcdctl2.client.EXPLAIN_SECONDS", PATIENCE_SECONDS)
+    began_at = monotonic()
+
+    with socket.create_server(("127.0.0.1", 0)) as silent, pytest.raises(CommandTimedOut):
+        client(f"http://127.0.0.1:{silent.getsockname()[1]}").ask(GET, until=began_at + 0.2)
+
+    assert monotonic() - began_at < PATIENCE_SECONDS
