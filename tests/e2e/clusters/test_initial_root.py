@@ -307,9 +307,21 @@ def test_a_configuration_file_does_not_hide_the_setting(tmp_path, capfd, flags, 
     assert prepared.config.initial_root_password_file == "other"
 
 
-@pytest.mark.parametrize(("flags", "is_warned"), [([], False), (["--initial-root-password-file="], True)])
-def test_an_empty_flag_is_warned_of(tmp_path, capfd, flags, is_warned):
-    close_logger(prepare(["etcd", f"--data-dir={tmp_path / 'data'}", *flags], {}).log)
+@pytest.mark.parametrize(
+    ("flag", "variables", "is_warned"),
+    [
+        ("--name=a", {}, False),
+        ("--initial-root-password-file=", {}, True),
+        ("--name=a", {"ETCD_INITIAL_ROOT_PASSWORD_FILE": ""}, True),
+        ("--name=a", {"ETCD_INITIAL_ROOT_PASSWORD_FILE": "secret"}, False),
+        ("--config-file=etcd.yaml", {}, True),
+    ],
+)
+def test_an_empty_setting_is_warned_of(tmp_path, monkeypatch, capfd, flag, variables, is_warned):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "etcd.yaml").write_text('initial-root-password-file: ""')
+
+    close_logger(prepare(["etcd", flag], variables).log)
 
     assert ("a new cluster starts without authentication" in capfd.readouterr().err) == is_warned
 

@@ -150,13 +150,13 @@ def _gather(
     if path:
         of_file = _read_file(path, log)
         _refuse_ignored_root_password(parsed, environment, of_file)
+        _warn_of_empty_root_password(of_file, environment, log)
         parsed.warnings += of_file.warnings
         return config_of_file(of_file)
     add_variables(parsed, environment, log)
     for name in parsed.ignored:
         log_warn(log, "flag is no longer supported; ignoring it", flag=f"-{name}")
-    if parsed.values.get(ROOT_PASSWORD_FLAG) == "":  # as from a shell's variable that is not set
-        log_warn(log, f"--{ROOT_PASSWORD_FLAG} is empty, so a new cluster starts without authentication")
+    _warn_of_empty_root_password(parsed, environment, log)
     return config_of_flags(parsed)
 
 
@@ -168,6 +168,15 @@ def _refuse_ignored_root_password(
     is_given = parsed.values.get(name) or environment.get(BY_NAME[name].variable)
     if is_given and not of_file.values.get(name):
         raise ConfigError(f"--{name} and its variable have no effect beside a configuration file; add the key {name}")
+
+
+def _warn_of_empty_root_password(
+    settings: ParsedServerFlags, environment: Mapping[str, str], log: logging.Logger
+) -> None:
+    """A template with a variable that is not set gives an empty value."""
+    name = ROOT_PASSWORD_FLAG
+    if settings.values.get(name, environment.get(BY_NAME[name].variable)) == "":
+        log_warn(log, f"{name} is empty, so a new cluster starts without authentication")
 
 
 def _read_file(path: str, log: logging.Logger) -> ParsedServerFlags:
