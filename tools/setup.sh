@@ -119,9 +119,11 @@ discard_build_with_other_flags() {
   fi
 }
 
-is_built() { is_done extensions "$sources" && [ $pure = 1 -o -f build/compiled-sources.sha256 ]; }
+has_binding() {
+  grep -qs "^$binding" .venv/.etcdkit-extensions && compgen -G 'src/etcdkit/transport/http2/_nghttp2.*.so' >/dev/null
+}
 
-has_binding() { grep -qs "^$binding" .venv/.etcdkit-extensions; }
+is_built() { has_binding && is_done extensions "$sources" && [ $pure = 1 -o -f build/compiled-sources.sha256 ]; }
 
 # A binding that is current stays if this shell could not make another one.
 remove_extensions() {

@@ -29,7 +29,9 @@ case "$*" in
   *"venv --without-pip"*) mkdir -p .venv/build/bin && cp "$0" .venv/build/bin/python ;;
   *"compiled.py requirements"*) shift 2; echo "$@" ;;
   *"build/bin/python install"*) shift 7; echo "$@" >>downloads ;;
-  *build_ext*) [ "$ETCDKIT_PURE" = 1 ] && echo binding >>steps || echo mypyc >>steps ;;
+  *build_ext*)
+    mkdir -p src/etcdkit/transport/http2 && touch src/etcdkit/transport/http2/_nghttp2.abi.so
+    [ "$ETCDKIT_PURE" = 1 ] && echo binding >>steps || echo mypyc >>steps ;;
   *"compiled.py digest") cat hot.py ;;
   *"compiled.py remove") rm -f build/compiled-sources.sha256 ;;
   *"compiled.py note") mkdir -p build && touch build/compiled-sources.sha256 ;;
@@ -43,6 +45,7 @@ case "$*" in
   *download*) touch python3-pip-whl_1_all.deb ;;
 esac
 """
+BINDING = "src/etcdkit/transport/http2/_nghttp2.abi.so"
 PROGRAMS = {
     "python": RECORDER,
     "apt-get": APT,
@@ -97,6 +100,13 @@ def test_a_first_run_compiles_only_the_binding_and_no_step_is_repeated(set_up, t
     assert set_up("run") == ["mypyc"]
 
 
+def test_a_binding_that_was_deleted_is_built_again(set_up, tmp_path):
+    set_up("run")
+    (tmp_path / BINDING).unlink()
+
+    assert set_up("run") == ["binding", "uncompiled"]
+
+
 def test_an_environment_without_pip_gets_it_once(set_up, tmp_path):
     (tmp_path / "no-pip").touch()
 
@@ -144,9 +154,7 @@ def test_without_a_compiler_a_build_stays_until_it_is_stale(set_up, tmp_path):
 
 def test_without_a_compiler_the_binding_stays_until_its_own_source_changes(set_up, run_script, tmp_path):
     set_up("run")
-    binding = tmp_path / "src/etcdkit/transport/http2/_nghttp2.abi.so"
-    binding.parent.mkdir(parents=True)
-    binding.touch()
+    binding = tmp_path / BINDING
     (tmp_path / "no-compiler").touch()
 
     assert run_script("run", ETCDKIT_PURE="0").returncode == 1
