@@ -6,8 +6,8 @@ from typing import Final
 def describe_restore(source: str) -> str:
     """Return the steps on each stopped member of the new cluster. Keep them in line with the manual's."""
     return (
-        "On each, move its data directory aside, and the files of any --wal-dir. Run `etcdutl snapshot restore "
-        f"{source} --name=NAME --data-dir=DATA_DIR --initial-advertise-peer-urls=PEER_URL "
+        "On each, move its data directory aside, and any --wal-dir (of a mount point, its files). Run `etcdutl "
+        f"snapshot restore {source} --name=NAME --data-dir=DATA_DIR --initial-advertise-peer-urls=PEER_URL "
         "--initial-cluster=ALL_MEMBERS --initial-cluster-token=NEW_TOKEN --bump-revision=1000000000 --mark-compacted`, "
         "with its --wal-dir if it has one. Give the new files to the member's user. Once all are restored, start them. "
         "Give the new token also to members that join later."

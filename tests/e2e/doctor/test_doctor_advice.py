@@ -72,12 +72,12 @@ def paste(command, typed=""):
     return done.stdout
 
 
-def restore_member(advice, member, members, **source):
+def restore_member(advice, member, members, flags="", **source):
     """Run the advised restore for one of the new cluster's members, and start it."""
     values = {**source, "NAME": member.name, "DATA_DIR": member._data_directory, "NEW_TOKEN": "new"}
     values |= {"PEER_URL": member.peer_url, "ALL_MEMBERS": describe(members)}
     command = re.search("`(etcdutl snapshot restore .*?)`", advice)[1]
-    paste(re.sub("[A-Z_]{4,}", lambda word: str(values[word[0]]), command))
+    paste(re.sub("[A-Z_]{4,}", lambda word: str(values[word[0]]), command) + f" {flags}")
     member.launch()
 
 
@@ -140,6 +140,32 @@ def test_the_v2_api_and_the_peer_port(tmp_path):
         member.launch()
         wait_until(lambda: not examine(hasty, "authentication"), "no port serves keys")
         assert client.get("key").value == b"value"
+
+
+def test_a_lost_majority_of_members_with_a_wal_dir(tmp_path):
+    with EtcdCluster(2) as cluster:
+        survivor, lost = cluster.members
+        for member in cluster.members:
+            member.clear()
+            add_flags(member, [f"--wal-dir={tmp_path / member.name}"])
+        cluster.start()
+        with connect(cluster) as client:
+            client.put("key", "value")
+            with Client(survivor.endpoint, timeout=PATIENCE_SECONDS) as own:
+                own.get("key")
+        lost.clear()
+        with Client(survivor.endpoint, timeout=2) as hasty:
+            advice = find(hasty, "quorum", "Only 1 of 2 voters answer")
+        survivor.kill()
+
+        assert "move its data directory aside, and any --wal-dir (of a mount point, its files)" in advice
+        wal = tmp_path / survivor.name
+        copy, wal_copy = survivor._data_directory.rename(tmp_path / "copy"), wal.rename(tmp_path / "wal-copy")
+        assert "as --from-wal-dir" in advice and "with its --wal-dir" in advice
+        restore_member(advice, survivor, [survivor], f"--from-wal-dir={wal_copy} --wal-dir={wal}", COPY=copy)
+
+        with Client(survivor.endpoint, timeout=PATIENCE_SECONDS) as alone:
+            assert alone.get("key").value == b"value"
 
 
 def test_a_lost_majority_then_too_few_members_then_their_versions_and_timing(tmp_path):
