@@ -127,12 +127,11 @@ is_built() { has_binding && is_done extensions "$sources" && [ $pure = 1 -o -f b
 
 # A binding that is current stays if this shell could not make another one.
 remove_extensions() {
+  .venv/bin/python tools/compiled.py remove
   if [ -n "$missing" ] && has_binding; then
-    .venv/bin/python tools/compiled.py remove
     mark_done extensions "$binding"
   else
     rm -f .venv/.etcdkit-extensions src/etcdkit/transport/http2/_nghttp2.*.so
-    .venv/bin/python tools/compiled.py remove
   fi
 }
 
