@@ -97,6 +97,12 @@ DIFFERENCES = (
         questions="held .*",
     ),
     Difference(
+        "A stopping member's gateway says so, too. Upstream's gives Canceled if its own end of the link closes first.",
+        ours=r".*grpc_code=14 .*etcdserver: server stopped.*",
+        upstream=r".*grpc_code=1 .*grpc: the client connection is closing.*",
+        questions="held POST .*",
+    ),
+    Difference(
         "etcdctl resumes after an outage. Upstream's exits.",
         ours=OPEN,
         upstream="end: (5 watch is canceled by the server|1 elect: observer lost|1 etcdserver: request timed out)",
