@@ -21,7 +21,7 @@ from tests import soak
 from tests.compare.cluster import LEADER, running_board, running_links
 from tests.compare.probes import AFTER, DURING, running_probes
 from tests.compare.verdict import NEVER
-from tests.e2e.repairs import read_metric
+from tests.e2e.repairs import wait_committed
 from tests.patience import PATIENCE_SECONDS, until
 from tests.small_disk import MIB
 from tests.soak.cluster import retry
@@ -71,18 +71,9 @@ class Tasks:
             response = await self._client.kv.txn([], [put_request(key, value) for key, value in values.items()])
             self._content |= values
         self._revision = response.header.revision
-        await self._wait_committed()
+        # A later commit would take the room that the scenario leaves free.
+        await asyncio.to_thread(wait_committed, self._member)
         self.store_bytes = (await self._client.maintenance.status()).dbSize
-
-    async def _wait_committed(self):
-        """A later commit would take the room that the scenario leaves free. The probes' puts cause the commits."""
-
-        async def count_commits():
-            return await asyncio.to_thread(read_metric, self._member, "etcd_disk_backend_commit_duration_seconds_count")
-
-        wanted = await count_commits() + 2  # the first may have begun before the last write
-        while await count_commits() < wanted:
-            await asyncio.sleep(0.1)
 
     async def check_content(self, client):
         found = await retry(client.kv.get, BULK, prefix=True, serializable=True)

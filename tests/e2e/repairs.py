@@ -5,8 +5,10 @@ import re
 from contextlib import closing
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
+from tests.compat.both import Client
 from tests.harness import read_page
 from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
@@ -121,3 +123,13 @@ def count_repairs(member):
 def read_metric(member, name):
     page = read_page(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS)[1]
     return int(re.search(rf"^{name} (\d+)", page.decode(), re.MULTILINE)[1])
+
+
+def wait_committed(member):
+    """Wait until the store has all earlier writes. This puts the key `last`."""
+    metric = "etcd_disk_backend_commit_duration_seconds_count"
+    for _ in range(2):  # the first commit may have begun before the last write
+        before = read_metric(member, metric)
+        with Client(member.endpoint) as client:
+            client.call("KV/Put", pb.PutRequest(key=b"last", value=b"0"), pb.PutResponse)
+        wait_until(lambda before=before: read_metric(member, metric) != before, "a commit")

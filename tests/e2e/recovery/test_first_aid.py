@@ -14,12 +14,10 @@ import re
 import shutil
 import struct
 import subprocess
-import time
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Final
-from urllib.request import urlopen
 
 import pytest
 
@@ -37,8 +35,8 @@ from tests.compat.both import Client
 from tests.compat.directories import look, write
 from tests.e2e import damage
 from tests.e2e.damage import Damage
-from tests.e2e.repairs import GATE_OFF
-from tests.harness import EtcdProcess, clean_environment, start_etcd
+from tests.e2e.repairs import GATE_OFF, wait_committed
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 
@@ -78,7 +76,7 @@ def killed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, Val
                 request = pb.PutRequest(key=b"first/%04d" % number, value=b"%d " % number * 20)
                 client.call("KV/Put", request, pb.PutResponse)
         write(server, seed=5, count=300)
-        wait_committed(server)
+        wait_committed(server)  # A kill during a commit may leave parts of large values on its pages.
         with Client(server.endpoint) as client:  # the end of the log: perhaps not in the store
             for number in range(20):
                 client.call("KV/Put", pb.PutRequest(key=b"last/%02d" % number, value=b"%d " % number), pb.PutResponse)
@@ -86,24 +84,6 @@ def killed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, Val
         server.kill()
     damage.cut_off_unused_space(server.data_dir / "member")
     yield server.data_dir, values
-
-
-def wait_committed(server: EtcdProcess) -> None:
-    """Wait until the store has everything. A kill during a commit may leave parts of large values on its pages."""
-
-    def count() -> int:
-        text = urlopen(f"http://{server.endpoint}/metrics").read().decode()
-        found = re.search(r"(?m)^etcd_disk_backend_commit_duration_seconds_count (\d+)$", text)
-        assert found is not None
-        return int(found[1])
-
-    for _ in range(2):  # the first commit may have begun before the last write
-        before, deadline = count(), time.monotonic() + PATIENCE_SECONDS
-        with Client(server.endpoint) as client:
-            client.call("KV/Put", pb.PutRequest(key=b"last", value=b"0"), pb.PutResponse)
-        while count() == before:
-            assert time.monotonic() < deadline
-            time.sleep(0.02)
 
 
 def rescue(data_dir: Path, *flags: str) -> tuple[Values, list[str]]:
