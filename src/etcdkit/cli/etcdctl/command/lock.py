@@ -9,6 +9,7 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from etcdkit.base.go_text import to_text
+from etcdkit.base.thread_pool import with_thread_pool
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.inherited import inherited_variables
 from etcdkit.cli.etcdctl.child import ChildError, run_child
@@ -25,7 +26,7 @@ def run(session: Session) -> None:
         raise Exit(BAD_ARGS, "lock takes a lock name argument and an optional command to execute")
     session.printer()
     session.warn_of_inherited_servers(session.words[1:])
-    asyncio.run(_lock(session, session.arguments[0], session.words[1:]))
+    asyncio.run(with_thread_pool(_lock(session, session.arguments[0], session.words[1:])))
 
 
 async def _lock(session: Session, name: bytes, command: list[str]) -> None:
