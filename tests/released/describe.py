@@ -8,6 +8,7 @@ from __future__ import annotations
 import inspect
 import re
 import runpy
+import subprocess
 import sys
 from collections.abc import Iterator
 from importlib import import_module
@@ -125,7 +126,7 @@ def describe_flags(package: str) -> Iterator[str]:
                 yield f"config-key {flag.key or flag.name}"
     for program in ("etcdctl", "etcdutl"):
         table = import_module(f"{package}.cli.{program}.table")
-        yield from describe_command(program, table.ROOT.flags, table.ROOT.children)
+        yield from describe_command(program, table.flags_of([table.ROOT]), table.ROOT.children)
     if is_first:
         return
     table = import_module("etcdkit.cli.etcdctl2.table")
@@ -135,6 +136,17 @@ def describe_flags(package: str) -> Iterator[str]:
     yield from describe_command("etcd grpc-proxy start", table.GRPC_PROXY_FLAGS, ())
     table = import_module("etcdkit.api.dashboard.operations")
     yield from (f"dashboard {name}" for name in (*table.READS, *table.CHANGES, *table.STREAMS))
+    if find_spec("etcdkit.testing.demo"):  # since 1.1.0
+        yield from describe_demo()
+
+
+def describe_demo() -> Iterator[str]:
+    """It has no table of flags, so they are read from its help."""
+    command = [Path(sys.executable).with_name("etcd"), "demo", "--help"]
+    text = subprocess.check_output(command, text=True)
+    yield "command etcd demo"
+    for name, value in re.findall(r"(--[\w-]+)( [A-Z]\b)?", text):
+        yield f"flag etcd demo {name}{'=' if value else ''}"
 
 
 def describe_command(words: str, flags, children) -> Iterator[str]:
