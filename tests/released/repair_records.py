@@ -27,7 +27,7 @@ DETAILS["etcdkit-0.6.0"] = DETAILS["etcdkit-0.5.1"] | {
     "repaired": {"is_rebuilding": True, "member_ids": (7, 8), "members_index": 2},
     "corrupt": {"donor_id": 7},
 }
-DETAILS["etcdkit-1.0.0"] = DETAILS["etcdkit-0.7.0"] = DETAILS["etcdkit-0.6.1"] = {
+DETAILS["etcdkit-1.1.0"] = DETAILS["etcdkit-1.0.0"] = DETAILS["etcdkit-0.7.0"] = DETAILS["etcdkit-0.6.1"] = {
     "repaired": DETAILS["etcdkit-0.6.0"]["repaired"] | {"voter_ids": (7,), "learner_ids": (8,)},
 }
 IMPORTS = """

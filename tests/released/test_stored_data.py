@@ -32,6 +32,7 @@ STORED["etcdkit-0.3.0"] = STORED["etcdkit-0.2.0"]
 STORED["etcdkit-0.4.0"] = (*STORED["etcdkit-0.3.0"], "aged.etcd")
 STORED["etcdkit-0.6.0"] = STORED["etcdkit-0.5.1"] = STORED["etcdkit-0.5.0"] = STORED["etcdkit-0.4.0"]
 STORED["etcdkit-1.0.0"] = STORED["etcdkit-0.7.0"] = STORED["etcdkit-0.6.1"] = STORED["etcdkit-0.6.0"]
+STORED["etcdkit-1.1.0"] = STORED["etcdkit-1.0.0"]
 SINGLE = [(release, name) for release in STORED for name in STORED[release] if name != "auto-join"]
 JOINED = [release for release in STORED if "auto-join" in STORED[release]]
 
