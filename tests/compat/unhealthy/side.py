@@ -1,6 +1,7 @@
 """One side of the comparison: a cluster of three, and the member that is examined."""
 
 import asyncio
+import json
 import re
 from contextlib import AsyncExitStack, suppress
 
@@ -9,9 +10,9 @@ from etcdkit.base.ids import compute_member_id
 from etcdkit.transport.grpc.channel import Channel
 from tests.compat.unhealthy.answers import encode_request, find_response_type, path_of
 from tests.e2e.clusters.links import PIECE_BYTES, SERVER_FROM, ProxiedLinks
-from tests.harness import free_port
+from tests.harness import free_port, read_page
 from tests.harness_cluster import STEADY_FLAG, RunningCluster
-from tests.patience import PATIENCE_SECONDS, until
+from tests.patience import PATIENCE_SECONDS, until, wait_until
 
 KEPT_ENTRIES = 20
 # Both servers add this to a timeout, depending on the second in which the request came.
@@ -100,6 +101,13 @@ class Side(AsyncExitStack):
             member.initial_cluster = self.cluster.list_peers()
             member.start(wait=False)
         await asyncio.to_thread(self.cluster.wait_until_healthy)
+        if self.version != "3.5":
+            # Upstream may raise it only at the next tick of a timer, and each question is asked once.
+            await asyncio.to_thread(wait_until, self._has_storage_version, "the storage version")
+
+    def _has_storage_version(self):
+        _, body = read_page(f"{self.member.client_url}/version", timeout=PATIENCE_SECONDS)
+        return json.loads(body)["storage"] == f"{self.version}.0"
 
     async def _close(self):
         for task in self._tasks:
