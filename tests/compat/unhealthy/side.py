@@ -12,7 +12,7 @@ from tests.compat.unhealthy.answers import encode_request, find_response_type, p
 from tests.e2e.clusters.links import PIECE_BYTES, SERVER_FROM, ProxiedLinks
 from tests.harness import free_port, read_page
 from tests.harness_cluster import STEADY_FLAG, RunningCluster
-from tests.patience import PATIENCE_SECONDS, until, wait_until
+from tests.patience import PATIENCE_SECONDS, until
 
 KEPT_ENTRIES = 20
 # Both servers add this to a timeout, depending on the second in which the request came.
@@ -103,7 +103,7 @@ class Side(AsyncExitStack):
         await asyncio.to_thread(self.cluster.wait_until_healthy)
         if self.version != "3.5":
             # Upstream may raise it only at the next tick of a timer, and each question is asked once.
-            await asyncio.to_thread(wait_until, self._has_storage_version, "the storage version")
+            await poll(self._has_storage_version)
 
     def _has_storage_version(self):
         _, body = read_page(f"{self.member.client_url}/version", timeout=PATIENCE_SECONDS)
