@@ -77,7 +77,7 @@ test-rest: test-programs ## the slow rest (tests/slow.txt), and what `make test`
 
 test-programs: dev    ## set up what test-rest needs: upstream etcd 3.5, 3.6 and 3.7, earlier releases, other clients
 	tools/clients.sh >/dev/null & trap wait EXIT; \
-	.venv/bin/python -m tools.releases previous 0.5.0 0.4.1
+	.venv/bin/python -m tools.releases previous 1.0.0 0.5.0 0.4.1
 
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows
 	.venv/bin/python tools/environment.py lowest

@@ -1,4 +1,4 @@
-"""Reads the table of public Python names in the manual. It needs no library: earlier releases run it, too."""
+"""Reads the table of public Python names in the manual."""
 
 from __future__ import annotations
 

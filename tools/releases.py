@@ -10,6 +10,7 @@ from tools.environment import REPOSITORY, create_release
 
 # The newest first.
 COMMITS: Final = {
+    "1.1.0": "bf81a5fa",
     "1.0.0": "d2ee36ba",
     "0.7.0": "5d71f522",
     "0.6.0": "27e0eaac",

@@ -29,10 +29,10 @@ IMAGES: Final = (".png", ".svg")
 REFERENCE: Final = "reference/python.md"
 # mkdocs loads this file by its path, so it cannot import from its package.
 PUBLIC: Final = runpy.run_path(str(REPOSITORY / "tools" / "public_api.py"))["read_public"]()
-WHAT_IS_PUBLIC: Final = "These names are [public](../develop/stability.md): later releases keep them.\n"
+WHAT_IS_PUBLIC: Final = "These names are [public](../develop/stability.md).\n"
 # Their texts say more than a section for each: one table has them all.
 ERRORS: Final = "etcdkit.base.errors."
-# What only the client's own modules call, by class. These names stay, but would distract a reader.
+# What only the client's own modules call, by class. The manual does not show these names.
 PLUMBING: Final = {
     "RpcClient": "note_.* borrow_token connected connection_of deadline retry tell rpc health pool has_user .*_seconds",
     "Keepalive": "note_.* check check_seconds",

@@ -1,33 +1,32 @@
-"""Prints the public names, signatures and flags of a package, one a line: `python describe.py etcdkit`.
+"""The names that the manual shows: Python names with their signatures, commands, flags and configuration keys.
 
-It imports nothing from the tests, so that the Python of an earlier release can run it.
+    python -m tests.released.documented_names
+
+writes them to documented_names.txt. That is a step of each release, so the file describes the last release's manual.
 """
 
 from __future__ import annotations
 
 import inspect
 import re
-import runpy
 import subprocess
-import sys
 from collections.abc import Iterator
 from importlib import import_module
-from importlib.util import find_spec
 from pathlib import Path
 
-DECLARED = runpy.run_path(str(Path(__file__).resolve().parents[2] / "tools" / "public_api.py"))["read_public"]()
-MESSAGES = DECLARED.pop("etcdkit.pb")
-PUBLIC = {
-    "etcdkit": DECLARED,
-    "etcdpy": {
-        "etcdpy.client": ["__all__"],
-        "etcdpy.client.request": DECLARED["etcdkit.client.rpc.request"],
-        "etcdpy.base.errors": [],
-        "etcdpy.base.log": ["silent_logger", "build_logger", "close_logger", "logger_to"],
-        "etcdpy.embed.etcd": ["Etcd", "serve"],
-        "etcdpy.embed.config": ["Config"],
-    },
-}
+from etcdkit.api.dashboard import operations
+from etcdkit.cli.etcd import proxy_table
+from etcdkit.cli.etcdctl import table as etcdctl
+from etcdkit.cli.etcdctl2 import table as etcdctl2
+from etcdkit.cli.etcdutl import table as etcdutl
+from etcdkit.embed.settings.flag_table import FLAGS
+from tests.ours import ours_binary
+from tools.public_api import read_public
+from tools.site_pages import PLUMBING
+
+LIST = Path(__file__).with_name("documented_names.txt")
+PUBLIC = read_public()
+MESSAGES = PUBLIC.pop("etcdkit.pb")
 SERVICES = ("kv", "lease", "cluster", "maintenance", "auth")
 # Classes that users get from public ones, without importing them.
 RETURNED = {
@@ -40,32 +39,34 @@ RETURNED = {
 INSIDE = re.compile(r".*\.Etcd\.(node|server)|.*\.Config\.\w+ property")
 
 
-def describe_python(package: str) -> Iterator[str]:
-    for module_name, listed in PUBLIC[package].items():
+def describe() -> list[str]:
+    return sorted({line.strip() for line in [*describe_python(), *describe_programs()]})
+
+
+def describe_python() -> Iterator[str]:
+    for module_name, listed in PUBLIC.items():
         module = import_module(module_name)
-        # An earlier release lacks some of them.
-        for name in [name for name in expand(module, listed) if hasattr(module, name)]:
+        for name in expand(module, listed):
             value, path = getattr(module, name), f"{module.__name__}.{name}"
             yield from describe_value(path, value)
             if ".client" in module_name and name.endswith("Client"):
                 client = value(["127.0.0.1:1"])  # it dials only for a call
                 for service in SERVICES:
                     yield from describe_members(f"{path}.{service}", type(getattr(client, service)))
-    for path, place in RETURNED.items() if package == "etcdkit" else ():
+    for path, place in RETURNED.items():
         module_name, _, name = place.partition(":")
         yield from describe_members(path, getattr(import_module(module_name), name))
     for name in MESSAGES:
-        module = import_module(f"{package}.pb.{name}")
+        module = import_module(f"etcdkit.pb.{name}")
         for message in module.DESCRIPTOR.message_types_by_name.values():
             fields = "".join(f", {field.name}=..." for field in message.fields)
-            yield f"python {package}.pb.{name}.{message.name} def({'*' + fields if fields else ''})"
+            yield f"python etcdkit.pb.{name}.{message.name} def({'*' + fields if fields else ''})"
 
 
 def expand(module: object, listed: list[str]) -> list[str]:
     if "__all__" not in listed:
         return listed or errors_in(module)
-    offered = getattr(module, "__all__", None) or module._MODULES  # etcdkit.admin up to 0.5
-    return [*offered, *[name for name in listed if name != "__all__"]]
+    return [*module.__all__, *[name for name in listed if name != "__all__"]]
 
 
 def errors_in(module: object) -> list[str]:
@@ -86,14 +87,15 @@ def describe_value(path: str, value: object) -> Iterator[str]:
 
 
 def describe_members(path: str, kind: type) -> Iterator[str]:
-    ours = [each for each in kind.__mro__ if each.__module__.startswith(tuple(PUBLIC))]
+    ours = [each for each in kind.__mro__ if each.__module__.startswith("etcdkit")]
+    hidden = "|".join(PLUMBING.get(kind.__name__.removeprefix("Async"), "").split())
     for name in {name for each in ours for name in attributes_of(each)}:
         is_protocol = re.fullmatch(r"__(a?(enter|exit|iter|next)|len|getitem|contains|bool)__", name)
         value = inspect.getattr_static(kind, name, None)
         is_inside = INSIDE.fullmatch(f"{path}.{name}") or INSIDE.fullmatch(f"{path}.{name} {type(value).__name__}")
         if is_protocol:
             yield f"python {path}.{name}"
-        elif not name.startswith("_") and not is_inside:
+        elif not name.startswith("_") and not is_inside and not re.fullmatch(hidden, name):
             function = getattr(value, "__func__", value)
             yield f"python {path}.{name} {signature_of(function) if inspect.isfunction(function) else ''}"
 
@@ -116,34 +118,25 @@ def signature_of(function: object) -> str:
     return word + str(inspect.Signature(parameters)).replace("=Ellipsis", "=...")
 
 
-def describe_flags(package: str) -> Iterator[str]:
-    is_first = package == "etcdpy"  # it had no v2 API, no proxies and no dashboard
-    for flag in import_module(f"{package}.embed.{'' if is_first else 'settings.'}flag_table").FLAGS:
+def describe_programs() -> Iterator[str]:
+    for flag in FLAGS:
         if flag.support in ("works", "harmless"):
             yield f"flag etcd --{flag.name}{'' if flag.kind == 'bool' else '='}"
             yield from (f"flag etcd --{flag.name}={choice}" for choice in flag.choices)
             if flag.key != "-":
                 yield f"config-key {flag.key or flag.name}"
-    for program in ("etcdctl", "etcdutl"):
-        table = import_module(f"{package}.cli.{program}.table")
+    for program, table in (("etcdctl", etcdctl), ("etcdutl", etcdutl)):
         yield from describe_command(program, table.flags_of([table.ROOT]), table.ROOT.children)
-    if is_first:
-        return
-    table = import_module("etcdkit.cli.etcdctl2.table")
-    yield from describe_command("etcdctl(API 2)", table.GLOBAL_FLAGS, table.COMMANDS)
-    table = import_module("etcdkit.cli.etcd.proxy_table")
-    yield from describe_command("etcd gateway start", table.GATEWAY_FLAGS, ())
-    yield from describe_command("etcd grpc-proxy start", table.GRPC_PROXY_FLAGS, ())
-    table = import_module("etcdkit.api.dashboard.operations")
-    yield from (f"dashboard {name}" for name in (*table.READS, *table.CHANGES, *table.STREAMS))
-    if find_spec("etcdkit.testing.demo"):  # since 1.1.0
-        yield from describe_demo()
+    yield from describe_command("etcdctl(API 2)", etcdctl2.GLOBAL_FLAGS, etcdctl2.COMMANDS)
+    yield from describe_command("etcd gateway start", proxy_table.GATEWAY_FLAGS, ())
+    yield from describe_command("etcd grpc-proxy start", proxy_table.GRPC_PROXY_FLAGS, ())
+    yield from (f"dashboard {name}" for name in (*operations.READS, *operations.CHANGES, *operations.STREAMS))
+    yield from describe_demo()
 
 
 def describe_demo() -> Iterator[str]:
     """It has no table of flags, so they are read from its help."""
-    command = [Path(sys.executable).with_name("etcd"), "demo", "--help"]
-    text = subprocess.check_output(command, text=True)
+    text = subprocess.check_output([ours_binary("etcd"), "demo", "--help"], text=True)
     yield "command etcd demo"
     for name, value in re.findall(r"(--[\w-]+)( [A-Z]\b)?", text):
         yield f"flag etcd demo {name}{'=' if value else ''}"
@@ -159,5 +152,4 @@ def describe_command(words: str, flags, children) -> Iterator[str]:
 
 
 if __name__ == "__main__":
-    flags = describe_flags("etcdkit" if find_spec("etcdkit") else "etcdpy")
-    print(*sorted({line.strip() for line in [*describe_python(sys.argv[1]), *flags]}), sep="\n")
+    LIST.write_text("".join(f"{line}\n" for line in describe()))
