@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+from collections.abc import Sequence
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -45,6 +46,15 @@ def check_not_left_behind(path: str) -> None:
         f"{path} {state}: this member is of a release before 0.5. Use `etcdctl snapshot save FILE` while it runs, "
         f"or `etcdutl snapshot save --data-dir {data_dir} FILE` when it is stopped",
     )
+
+
+def check_nothing_missing(missing: Sequence[str], *, accept_loss: bool) -> None:
+    """Raise AdminError if a result would lack writes, unless the operator accepts that."""
+    if missing and not accept_loss:
+        more = f"; and {len(missing) - 1} more" if len(missing) > 1 else ""
+        raise AdminError(
+            f"writes are missing: {safe_text(missing[0])}{more}. To go on without them, pass --accept-loss"
+        )
 
 
 def report_of(rescued: Rescued) -> str:

@@ -11,6 +11,7 @@ from etcdkit.admin.errors import AdminError
 
 ARGUMENTS: Final = {
     "`etcdutl snapshot restore` needs": "restore() needs",
+    "--accept-loss": "accept_loss=True",
     "--after-save": "after_save",
     "--at": "point.at",
     "--every": "every",

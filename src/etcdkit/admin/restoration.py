@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Final, SupportsIndex
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog
-from etcdkit.admin.advice import check_not_left_behind, report_of
+from etcdkit.admin.advice import check_not_left_behind, check_nothing_missing, report_of
 from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.errors import AdminError, InvalidDatabase, InvalidSetting, reason_of
-from etcdkit.admin.later_requests import find_later_requests
+from etcdkit.admin.later_requests import describe_foreign_log, find_member
 from etcdkit.admin.point_in_time import PointInTime, check_is_whole, snapshot_at
 from etcdkit.base.file_digest import has_digest, matches_digest
 from etcdkit.base.invariant import StorageError
@@ -27,10 +27,8 @@ from etcdkit.server.bootstrap import from_snapshot
 from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.old_layout import has_checksums
 from etcdkit.server.repair.rescue import Rescued
 from etcdkit.state.members import Member
-from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.wal.directory import is_empty_mount
 
@@ -51,6 +49,7 @@ class RestoreSettings:
     skip_hash_check: bool = False
     from_wal_dir: str = ""
     apply_uncertain: bool = False
+    accept_loss: bool = False
 
 
 @dataclass(kw_only=True)
@@ -58,7 +57,7 @@ class RestoreReport:
     """What a restore has found out about its source. All of it is empty for a sound snapshot."""
 
     notes: list[str] = field(default_factory=list)  # what the data of a stopped member was made of
-    missing: list[str] = field(default_factory=list)  # writes that are lost
+    missing: list[str] = field(default_factory=list)  # writes that are lost; only with `accept_loss`
     uncertain: list[str] = field(default_factory=list)  # what may be lost or different
     has_unapplied: bool = False  # `apply_uncertain` would apply more of the log
     is_verified: bool = True  # False if a note names a check that was not possible
@@ -107,6 +106,7 @@ def restore(
     new_cluster = _plan(settings)
     wal_dir = settings.wal_dir or os.path.normpath(DataDir(Path(data_dir)).wal)
     _check_folders(data_dir, wal_dir)
+    source, missing = _choose_source(source, settings, log)
     archive_log = _ArchiveLog(log)
     with snapshot_at(Path(source), point, Path(data_dir), archive_log) if point else nullcontext(source) as snapshot:
         snap_dir = os.path.normpath(DataDir(Path(data_dir)).snap)
@@ -115,17 +115,27 @@ def restore(
         report = _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log)
         log.step("restored snapshot", places)
     report.uncertain += archive_log.warnings
-    if later := find_later_requests(source, settings.from_wal_dir):
-        log.warn(later.warning)
-        (report.missing if later.is_certain else report.uncertain).append(later.warning)
+    report.missing += missing
     if settings.skip_hash_check and os.path.isfile(source) and not _is_verified(Path(source)):
         report.uncertain.append("all keys: the snapshot has no hash, or does not match it")
     return report
 
 
+def _choose_source(source: str, settings: RestoreSettings, log: AdminLog) -> tuple[str, list[str]]:
+    """Return what to read, and what that lacks. A member's `db` stands for its directory, whose log has more."""
+    member = find_member(source, settings.from_wal_dir)
+    if member is None:
+        return source, []
+    cause = describe_foreign_log(member)
+    if cause is None:
+        return str(member.path), []
+    missing = f"what was written after the last commit of {source}, if anything: {cause}"
+    check_nothing_missing([missing], accept_loss=settings.accept_loss)
+    log.warn(f"going on without {missing}")
+    return source, [missing]
+
+
 def _is_verified(snapshot: Path) -> bool:
-    if is_lmdb(snapshot):
-        return has_checksums(snapshot)
     return has_digest(snapshot) and matches_digest(snapshot)
 
 
@@ -166,6 +176,7 @@ def _write(
         report.has_unapplied = rescued.has_unapplied
         report.is_verified = rescued.is_verified
         log.rescued(report_of(rescued))
+        check_nothing_missing(rescued.missing, accept_loss=settings.accept_loss)
 
     def log_bump(latest: int, raised: int) -> None:
         fields = {"latest-revision": latest, "bump-amount": raised - latest, "new-latest-revision": raised}

@@ -13,7 +13,7 @@ _REPLACE: Final = "If the cluster has a quorum, replace this member. Otherwise"
 def rescue_command(data_dir: Path | str, wal_dir: Path | None = None, *, database: Path | None = None) -> str:
     """Return the command that makes a new data directory from all that is left in one, or only from its `database`."""
     path = os.path.abspath(data_dir)
-    source = [os.path.abspath(database), "--skip-hash-check"] if database else [path]
+    source = [os.path.abspath(database), "--skip-hash-check", "--accept-loss"] if database else [path]
     if wal_dir:
         source += ["--from-wal-dir", os.path.abspath(wal_dir)]
     return shlex.join(["etcdutl", "snapshot", "restore", *source, "--data-dir", f"{path}.restored"])
@@ -36,6 +36,6 @@ def rescue_hint(file: Path) -> str:
     steps = [
         shlex.join(["mkdir", "-p", snap]),
         shlex.join(["cp", str(file), f"{snap}/db"]),
-        rescue_command(f"{file}.etcd"),
+        rescue_command(f"{file}.etcd") + " --accept-loss",  # there is no log
     ]
     return f"To rescue what is left in it, run: {' && '.join(steps)}"

@@ -27,7 +27,7 @@ OURS_CTL: Final = (sys.executable, "-m", "etcdkit.cli.etcdctl.main")
 
 # Of the later 3.5, and ours.
 NEWER_FLAGS: Final = (
-    b"apply-uncertain|bump-revision|from-wal-dir|history|mark-compacted|initial-memory-map-size|timeout"
+    b"accept-loss|apply-uncertain|bump-revision|from-wal-dir|history|mark-compacted|initial-memory-map-size|timeout"
 )
 
 M0: Final = "http://127.0.0.1:1"

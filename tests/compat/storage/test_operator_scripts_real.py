@@ -213,7 +213,7 @@ def test_a_log_that_upstream_began_beside_a_restored_db_is_not_served_alone(host
     host.shell("mv $M/snap unmounted")
     with pytest.raises(RuntimeError, match=refusal):
         host.swap("wrong")
-    host.shell(f"{ours_binary('etcdutl')} snapshot restore $M/.. --data-dir rescued 2>report")
+    host.shell(f"{ours_binary('etcdutl')} snapshot restore $M/.. --data-dir rescued --accept-loss 2>report")
     assert "UNCERTAIN: keys" in (report := (host.folder / "report").read_text()) or "MISSING: the keys" in report
     host.shell("mv -T unmounted $M/snap")
     assert host.swap("") == "ours"

@@ -136,7 +136,8 @@ def test_one_damage_loses_nothing(inflict: Damage, killed: tuple[Path, Values], 
 
 
 def test_a_program_gets_the_report(killed, tmp_path):
-    report = admin.restore(copy(killed, tmp_path, damage.log_lost), tmp_path / "restored")
+    settings = admin.RestoreSettings(accept_loss=True)
+    report = admin.restore(copy(killed, tmp_path, damage.log_lost), tmp_path / "restored", settings)
     assert not report.is_complete and report.notes
     assert any(AFTER_END in text for text in report.missing)
 
@@ -170,7 +171,7 @@ def test_what_is_lost_is_on_no_page_any_more_and_is_named(
     damages: Sequence[Damage], expected: str, killed: tuple[Path, Values], tmp_path: Path
 ) -> None:
     data_dir = copy(killed, tmp_path, *damages)
-    values, missing = rescue(data_dir, "--apply-uncertain")
+    values, missing = rescue(data_dir, "--apply-uncertain", "--accept-loss")
 
     assert any(expected in line for line in missing) if expected else not missing
     lost = {key: value for key, value in killed[1].items() if values.get(key) != value}

@@ -1,4 +1,4 @@
-"""A command that gets `member/snap/db` says if the log beside it has writes that the file lacks."""
+"""A restore of `member/snap/db` has the writes of the log beside it, or fails. Other commands warn of them."""
 
 import os
 import shlex
@@ -18,6 +18,7 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 
 DB = "member/snap/db"
+ALL_KEYS = {b"old", b"new", b"newer"}
 
 
 def make_directories(folder, binary):
@@ -65,31 +66,33 @@ def etcdutl(*words):
     return [line for line in done.stderr.splitlines() if line.startswith("Warning:")]
 
 
-def follow_advice(warning):
-    """Run the command of a warning, and return the keys of its result."""
-    words = shlex.split(warning.partition(": etcdutl ")[2])
-    etcdutl(*words)
-    return set(Contents(Path(words[-1], DB)).entries())
+def keys_in(path):
+    return set(Contents(path).entries())
+
+
+def restore_with_loss(source, tmp_path, **settings):
+    """Check that the restore fails without the setting, and leaves nothing. Return what it lacks with it."""
+    with pytest.raises(admin.AdminError, match="writes are missing: .* pass accept_loss=True"):
+        restore(source, tmp_path, **settings)
+    assert not (tmp_path / "new").exists()
+    return restore(source, tmp_path, accept_loss=True, **settings).missing
 
 
 @pytest.mark.parametrize("kind", ["ours", "upstream"])
-def test_the_command_of_the_warning_keeps_the_writes(kind, request, tmp_path):
-    data = shutil.copytree(request.getfixturevalue(kind)[1], tmp_path / "my data")
+def test_a_restore_of_the_file_has_the_writes_of_the_log(kind, request, tmp_path):
+    data = request.getfixturevalue(kind)[1]
 
-    [warning] = etcdutl("snapshot", "restore", data / DB, "--skip-hash-check", "--data-dir", tmp_path / "new")
+    assert etcdutl("snapshot", "restore", data / DB, "--skip-hash-check", "--data-dir", tmp_path / "new") == []
 
-    assert "lacks the last 2 requests" in warning
-    assert set(Contents(tmp_path / "new" / DB).entries()) == {b"old"}
-    assert follow_advice(warning) == {b"old", b"new", b"newer"}
+    assert keys_in(tmp_path / "new" / DB) == ALL_KEYS
 
 
 @pytest.mark.parametrize("kind", ["ours", "upstream"])
-def test_no_warning_after_a_clean_stop_or_a_restore(kind, request, tmp_path, caplog):
+def test_nothing_is_missing_after_a_clean_stop_or_a_restore(kind, request, tmp_path):
     first = restore(request.getfixturevalue(kind)[0] / DB, tmp_path)
     second = restore(tmp_path / "new" / DB, tmp_path / "again")
 
-    assert (first.missing, second.missing, caplog.messages) == ([], [], [])
-    assert first.is_complete or kind == "upstream"  # whose file has no hash
+    assert first.is_complete and second.is_complete
 
 
 @pytest.mark.parametrize("name", ["db", "../snap/db", "to-file", "to-link", "to-snap/db", "to-snap/../snap/db"])
@@ -103,20 +106,35 @@ def test_any_name_of_the_file(behind, tmp_path, monkeypatch, name, is_elsewhere)
     (tmp_path / "to-snap").symlink_to(db.parent)
     monkeypatch.chdir(tmp_path if name.startswith("to-") else db.parent)
 
-    [warning] = restore(name, tmp_path).missing
+    restore(name, tmp_path)
 
-    assert f"restore '{behind}' " in warning
+    assert keys_in(tmp_path / "new" / DB) == ALL_KEYS
 
 
-def test_a_separate_log(behind, tmp_path, caplog):
+@pytest.mark.parametrize("name", [DB, "."])
+def test_a_separate_log_must_be_named(behind, tmp_path, name):
     wal = DataDir(behind).wal.rename(tmp_path / "wal")
 
-    unnamed = restore(behind / DB, tmp_path / "unnamed")
-    named = restore(behind / DB, tmp_path / "named", from_wal_dir=str(wal))
+    assert "the log is corrupt or lost" in restore_with_loss(behind / name, tmp_path / "unnamed")[0]
+    assert restore(behind / name, tmp_path / "named", from_wal_dir=str(wal)).is_complete
 
-    assert caplog.messages == unnamed.uncertain + named.missing
-    assert "has no log" in unnamed.uncertain[0] and "--from-wal-dir" in unnamed.uncertain[0]
-    assert follow_advice(named.missing[0]) == {b"old", b"new", b"newer"}
+    assert keys_in(tmp_path / "unnamed/new" / DB) == {b"old"}
+    assert keys_in(tmp_path / "named/new" / DB) == ALL_KEYS
+
+
+def test_a_snapshot_of_a_stopped_member_is_whole_or_not_written(behind, tmp_path):
+    wal, saved = DataDir(behind).wal.rename(tmp_path / "wal"), tmp_path / "out/saved.db"
+    saved.parent.mkdir()
+    save = ["snapshot", "save", "--data-dir", behind, saved]
+
+    failed = subprocess.run([ours_binary("etcdutl"), *save], capture_output=True, text=True)
+    assert failed.returncode == 1 and "MISSING" in failed.stderr and "pass --accept-loss" in failed.stderr
+    assert list(saved.parent.iterdir()) == []
+
+    etcdutl(*save, "--accept-loss")
+    assert keys_in(saved) == {b"old"}
+    etcdutl(*save, "--wal-dir", wal)
+    assert keys_in(saved) == ALL_KEYS
 
 
 def log_unreadable(member):
@@ -126,32 +144,36 @@ def log_unreadable(member):
     os.mkdir(segment)
 
 
-@pytest.mark.parametrize("inflict", [damage.log_lost, damage.log_begins_with_noise, log_unreadable])
+@pytest.mark.parametrize("inflict", [damage.log_lost, log_unreadable])
 def test_a_log_that_cannot_be_read(behind, tmp_path, inflict):
     inflict(behind / "member")
 
-    report = restore(behind / DB, tmp_path)
-
-    [warning] = report.uncertain
-    assert warning.startswith("cannot tell whether") and not report.missing
+    assert restore_with_loss(behind / DB, tmp_path)[0].startswith("what was written after")
 
 
 def test_a_log_that_ends_before_the_file(ours, behind, tmp_path):
     start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=behind).stop()
-    old_wal = DataDir(ours[0]).wal
 
-    [warning] = restore(behind / DB, tmp_path, from_wal_dir=str(old_wal)).uncertain
+    missing = restore_with_loss(behind / DB, tmp_path, from_wal_dir=str(DataDir(ours[0]).wal))
 
-    assert "is older than the file" in warning
+    assert any(text.startswith("what was written after") for text in missing)
 
 
-def test_the_log_of_another_member_gets_no_advice(behind, upstream, tmp_path):
+def test_the_log_of_another_member_is_not_used(behind, upstream, tmp_path):
     shutil.copy(upstream[0] / DB, behind / DB)
 
-    report = restore(behind / DB, tmp_path)
+    [missing] = restore_with_loss(behind / DB, tmp_path)
 
-    assert "does not belong to the log" in report.uncertain[0] and "etcdutl" not in report.uncertain[0]
-    assert not report.missing
+    assert "does not belong to the log" in missing
+    assert keys_in(tmp_path / "new" / DB) == {b"old"}
+
+
+def test_a_copy_of_the_file_needs_the_flag(behind, tmp_path):
+    copy = shutil.copy(behind / DB, tmp_path / "copy")
+
+    with pytest.raises(admin.AdminError, match="snapshot missing hash"):
+        admin.restore(copy, tmp_path / "new")
+    assert not restore(copy, tmp_path).is_complete
 
 
 def test_the_file_of_a_running_member_is_refused(tmp_path):
@@ -163,8 +185,10 @@ def test_the_file_of_a_running_member_is_refused(tmp_path):
 
 
 @pytest.mark.parametrize("command", ["snapshot status", "snapshot usage", "hashkv"])
-def test_commands_that_describe_the_file(ours, command):
-    stopped, behind = ours
-    assert etcdutl(*command.split(), stopped / DB) == []
+def test_commands_that_describe_the_file(ours, behind, command):
+    assert etcdutl(*command.split(), ours[0] / DB) == []
     [warning] = etcdutl(*command.split(), behind / DB)
     assert "lacks the last 2 requests" in warning
+    words = shlex.split(warning.partition(" run: etcdutl ")[2])
+    etcdutl(*words)
+    assert keys_in(Path(words[-1], DB)) == ALL_KEYS

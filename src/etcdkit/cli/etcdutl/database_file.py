@@ -47,8 +47,7 @@ def warn_of_later_requests(path: str, wal_dir: str = "") -> None:
     if "db" not in names or find_spec("lmdb") is None:
         return
     # Imported here: `snapshot status` needs none of the server's libraries for a snapshot.
-    from etcdkit.admin.later_requests import find_later_requests
+    from etcdkit.admin.later_requests import describe_later_requests
 
-    later = find_later_requests(path, wal_dir)
-    if later and later.is_certain:
-        print_error(f"Warning: {safe_message(later.warning)}\n")
+    if warning := describe_later_requests(path, wal_dir):
+        print_error(f"Warning: {safe_message(warning)}\n")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdkit.admin.advice import HOW_TO_SAVE, report_of
+from etcdkit.admin.advice import HOW_TO_SAVE, check_nothing_missing, report_of
 from etcdkit.admin.archive.folder import append_digest
 from etcdkit.base.files import sync_name
 from etcdkit.cli.common.output import print_error
@@ -17,13 +17,14 @@ from etcdkit.state.v2store.user_content import has_keys
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
 
 
-def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False) -> None:
-    """Write the file, which gets its name when it is complete. Raise OSError or StorageError."""
+def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False, accept_loss: bool = False) -> None:
+    """Write the file, which gets its name when it is complete. Raise AdminError, OSError or StorageError."""
     part = target.with_name(target.name + ".part")
     try:
         part.unlink(missing_ok=True)
         with rescue(data_dir, target.with_name(target.name + ".rescue"), apply_uncertain=apply_uncertain) as rescued:
             print_error(report_of(rescued))
+            check_nothing_missing(rescued.missing, accept_loss=accept_loss)
             rewrite_bolt(rescued.database, part, {})
             if has_keys(rescued.v2store):
                 print_error(f"Warning: this member has keys of the v2 API; {HOW_TO_SAVE}\n")

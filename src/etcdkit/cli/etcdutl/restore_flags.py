@@ -6,13 +6,17 @@ from typing import Final
 
 from etcdkit.cli.common.flags import BOOL, STRING, UINT, CommandFlag
 
+ACCEPT_LOSS: Final = CommandFlag(
+    "accept-loss", BOOL, "false", "for a data directory: go on although the report lists MISSING writes"
+)
 APPLY_UNCERTAIN: Final = CommandFlag(
     "apply-uncertain", BOOL, "false", "for a corrupt data directory: also apply requests that may have been rejected"
 )
 SKIP_HASH_CHECK: Final = CommandFlag(
-    "skip-hash-check", BOOL, "false", "accept a file without a hash, such as a data directory's db"
+    "skip-hash-check", BOOL, "false", "accept a file without a hash, such as a copy of a member's db"
 )
 RESTORE_FLAGS: Final = (
+    ACCEPT_LOSS,
     APPLY_UNCERTAIN,
     CommandFlag("bump-revision", UINT, "0", "raise the revision by this much, so that clients never see it decrease"),
     CommandFlag("data-dir", STRING, "", "data directory to make, by default NAME.etcd; it must be empty or absent"),

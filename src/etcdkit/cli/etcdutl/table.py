@@ -11,7 +11,7 @@ from etcdkit.cli.common.completion_command import completion_command
 from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, CommandFlag, FlagSet
 from etcdkit.cli.common.tree import Command
 from etcdkit.cli.common.usage_flags import USAGE_FLAGS
-from etcdkit.cli.etcdutl.restore_flags import APPLY_UNCERTAIN, RESTORE_FLAGS, SKIP_HASH_CHECK
+from etcdkit.cli.etcdutl.restore_flags import ACCEPT_LOSS, APPLY_UNCERTAIN, RESTORE_FLAGS, SKIP_HASH_CHECK
 
 GLOBAL_FLAGS: Final = (
     CommandFlag("timeout", DURATION, "0s", "how long defrag, hashkv and migrate wait for a lock (0: no limit)"),
@@ -76,7 +76,7 @@ SNAPSHOT: Final = Command(
             "save",
             "<filename>",
             "Writes the keys of a stopped member to a file (`etcdctl snapshot save`: those of a running one)",
-            flags=(APPLY_UNCERTAIN, DATA_DIR, WAL_DIR),
+            flags=(ACCEPT_LOSS, APPLY_UNCERTAIN, DATA_DIR, WAL_DIR),
             module="snapshot",
             function="run_save",
         ),

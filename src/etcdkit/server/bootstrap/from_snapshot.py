@@ -42,7 +42,6 @@ from etcdkit.state.members import Member
 from etcdkit.state.members.membership import MEMBERS_PREFIX
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
-from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
 from etcdkit.storage.schema import buckets, meta, records
@@ -82,7 +81,7 @@ def restore(
     database is written, `on_member` for each member, `on_rescued` with what was left of a data directory. Its log may
     be in `source_wal_dir`.
     """
-    if not snapshot.is_dir() and not is_lmdb(snapshot):  # a store has checksums instead
+    if not snapshot.is_dir():
         check_digest(snapshot, check_hash=check_hash)
     for path in (data_dir / "member", wal_dir):
         if path.exists() and not is_empty_mount(path):

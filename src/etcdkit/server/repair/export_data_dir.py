@@ -25,6 +25,7 @@ from etcdkit.base.behavior import Behavior
 from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.bootstrap.hard_state import complete_hard_state
+from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.inspect import open_reader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.logged_versions import find_versions
@@ -48,7 +49,6 @@ class Exported(NamedTuple):
 
     needed: Behavior  # the oldest etcd that starts on it
     of_cluster: Behavior
-    guards: list[str]  # of self-repair, which upstream ignores
     has_uncommitted: bool  # by the log's commit index, which can lag behind the acknowledged writes
 
 
@@ -62,8 +62,18 @@ def export_data_dir(source: DataDir, target: Path) -> Exported:
             raise StorageError(f"{source.db} is a bbolt file: upstream starts on this directory as it is")
         if plan.snapshot is not plan.facts.log.snapshot:
             raise StorageError(f"{source.snap} lacks a .snap file: start the member once, so that it makes a new one")
+        _check_no_guard(plan.facts)
         with keeping_owner(target, target / "member"), removing_on_failure(target / "member"):
             return _export(plan, DataDir(target))
+
+
+def _check_no_guard(facts: Facts) -> None:
+    """Upstream does not read the record of a self-repair, so it would serve and vote at once."""
+    if guards := describe_guards(facts):
+        advice = "Run the member beside its peers until its self-repair has ended, or replace it"
+        if facts.repair.record.is_unchecked and not facts.repair.is_accepted:
+            advice += f". To accept the store without a witness, run: {facts.data_dir.record.accept_command}"
+        raise StorageError(f"{'; '.join(guards)}, and upstream etcd does not check that. {advice}")
 
 
 def _export(plan: Plan, target: DataDir) -> Exported:
@@ -77,8 +87,6 @@ def _export(plan: Plan, target: DataDir) -> Exported:
         v2store.recovery(snapshot.data)
         Snapshotter(os.fspath(target.snap)).save(snapshot)
     files.sync_directory(os.fspath(target.snap))
-    if guards := describe_guards(plan.facts):
-        target.record.save(plan.facts.repair.record)
     log = plan.facts.log
     # Upstream's --force-new-cluster drops the entries after the commit index. A single member has committed them all.
     commit_index = log.last_index if log.find_member_ids() == {log.member_id} else log.hard_state.commit
@@ -86,7 +94,7 @@ def _export(plan: Plan, target: DataDir) -> Exported:
     logged = [version for kind, version in find_versions(entries) if kind == CLUSTER_VERSION_SET]
     versions = [behavior_of(version) for version in (v2store.find_value(VERSION_PATH) or "", stored, *logged)]
     needed = max(versions, key=lambda each: parse_version(each.version))
-    return Exported(needed, versions[-1], guards, commit_index < log.last_index)
+    return Exported(needed, versions[-1], commit_index < log.last_index)
 
 
 def _copy_log(source: Path, target: Path, start: WalSnapshot, commit_index: int) -> StoredEntries:

@@ -58,7 +58,7 @@ class LogFault(Note):
 @dataclass(frozen=True)
 class NoLog(Note):
     path: Path
-    text = "no log in {path}. If the member has a --wal-dir, repeat this with that log"
+    text = "no log in {path}. If the member has a --wal-dir, repeat this with that log (for a restore: --from-wal-dir)"
 
 
 @dataclass(frozen=True)

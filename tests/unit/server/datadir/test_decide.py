@@ -167,7 +167,7 @@ def test_a_copy_of_the_store_is_read_like_a_snapshot(data_dir, tmp_path, capfd):
         utl("snapshot", "status", path)
         answers.append(capfd.readouterr().out.rpartition(",")[0])  # without the size
     assert answers[0] == answers[1] != ""
-    utl("snapshot", "restore", copy, f"--data-dir={tmp_path}/new/data")
+    utl("snapshot", "restore", copy, "--skip-hash-check", f"--data-dir={tmp_path}/new/data")
     assert serve(tmp_path / "new") == KEYS
 
 
@@ -176,7 +176,8 @@ def test_a_torn_copy_is_refused_and_its_rescue_works(data_dir, tmp_path):
     serve(tmp_path, *[f"{number}" * 3000 for number in range(9)], snapshot_count=1)
     torn = tmp_path / "torn"
     torn.write_bytes(metas + data_dir.db.read_bytes()[len(metas) :])
-    for command in (["hashkv"], ["snapshot", "status"], ["snapshot", "restore", f"--data-dir={tmp_path}/new"]):
+    restore = ["snapshot", "restore", "--skip-hash-check", f"--data-dir={tmp_path}/new"]
+    for command in (["hashkv"], ["snapshot", "status"], restore):
         with pytest.raises(Exit, match="copy made while the member ran") as raised:
             utl(*command, torn)
     follow(raised.value.text)

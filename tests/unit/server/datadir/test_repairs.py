@@ -6,11 +6,13 @@ import os
 import pytest
 
 from etcdkit.admin.advice import COMPLETE, report_of
+from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database
 from etcdkit.server.datadir.refusal import StartRefusal
 from etcdkit.server.datadir.store_id import read_id_file
+from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.server.repair.rescue import rescue
 from tests.unit.server.datadir.members import follow, serve, utl
 
@@ -54,13 +56,36 @@ def test_a_store_that_differs_is_barred_until_it_is_accepted(data_dir, tmp_path,
     assert predict(data_dir, capfd)["action"] == "open"
 
 
-def test_an_export_keeps_the_guards_and_warns(data_dir, tmp_path, capfd):
-    data_dir.record.update(lost_id=inspect(data_dir).log.member_id, lost_index=1000)
+def test_an_export_is_refused_until_the_log_has_its_entries_again(data_dir, tmp_path):
+    log = inspect(data_dir).log
+    data_dir.record.update(lost_id=log.member_id, lost_index=log.last_index + 1)
+
+    with pytest.raises(StorageError, match="this member has lost log entries, and upstream"):
+        export_data_dir(data_dir, tmp_path / "export")
+    assert not (tmp_path / "export").exists()
+
+    serve(tmp_path, "third")
+    export_data_dir(data_dir, tmp_path / "export")
+    assert DataDir(tmp_path / "export").db.exists()
+
+
+def test_an_export_is_refused_until_the_repaired_store_is_accepted(data_dir, tmp_path):
+    data_dir.record.count_repair(1, is_unchecked=True)
+
+    with pytest.raises(StorageError, match="no witness has confirmed") as refused:
+        export_data_dir(data_dir, tmp_path / "export")
+
+    follow(refused.value)
+    export_data_dir(data_dir, tmp_path / "export")
+    assert DataDir(tmp_path / "export").db.exists()
+
+
+def test_a_finished_repair_does_not_hinder_an_export(data_dir, tmp_path, capfd):
+    data_dir.record.count_repair(1)
 
     utl("export-data-dir", tmp_path / "export", f"--data-dir={data_dir.path}")
 
-    assert "Warning: this member has lost log entries" in capfd.readouterr().err
-    assert predict(DataDir(tmp_path / "export"), capfd)["step"] == "wait for voters"
+    assert predict(DataDir(tmp_path / "export"), capfd)["action"] == "import"
 
 
 def test_a_later_word_in_the_id_file_is_kept_and_is_no_digest(data_dir, tmp_path):

@@ -33,8 +33,6 @@ def run(session: OfflineSession) -> None:
     with file_errors(target):
         exported = export_data_dir(session.data_dir(), Path(target))
     print(DONE.format(source=source, target=target, version=exported.needed.name))
-    for guard in exported.guards:
-        print_error(f"Warning: {guard}. Upstream etcd does not check that: replace this member instead.\n")
     if exported.has_uncommitted:
         print_error(UNCOMMITTED)
     if exported.needed != exported.of_cluster:

@@ -36,8 +36,9 @@ def run_save(session: OfflineSession) -> None:
     from etcdkit.cli.etcdutl.offline_save import save
 
     target = Path(session.words[0])
+    apply_uncertain, accept_loss = session.flags.boolean("apply-uncertain"), session.flags.boolean("accept-loss")
     with file_errors(target):
-        save(session.data_dir(), target, apply_uncertain=session.flags.boolean("apply-uncertain"))
+        save(session.data_dir(), target, apply_uncertain=apply_uncertain, accept_loss=accept_loss)
     print(f"Snapshot saved at {target}")
 
 
