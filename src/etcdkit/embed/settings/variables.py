@@ -56,9 +56,9 @@ def _check_others(
     variables: Mapping[str, str], *, given: Mapping[str, str], used: set[str], log: logging.Logger
 ) -> None:
     """Raise ShadowedVariable; warn of unknown variables. `given` maps variables to flags of the command line."""
-    for variable, value in variables.items():
+    for variable in variables:
         if variable in given:
             raise ShadowedVariable(variable, [f"--{flag}" for name, flag in given.items() if name in variables])
         if variable.startswith(PREFIX) and variable not in used:
-            shown = hide_password(variable, value)
-            log_warn(log, "unrecognized environment variable", environment_variable=f"{variable}={shown}")
+            # Upstream logs the value, too. It may be the secret of another program, such as ETCD_S3_SECRET_KEY.
+            log_warn(log, "unrecognized environment variable", environment_variable=variable)

@@ -83,3 +83,14 @@ def test_the_version_is_not_printed_because_of_a_variable() -> None:
 def test_the_last_wrong_variable_by_name_is_complained_of() -> None:
     with pytest.raises(ConfigError, match='invalid value "x" for ETCD_SNAPSHOT_COUNT: parse error'):
         read([], {"ETCD_SNAPSHOT_COUNT": "x", "ETCD_MAX_WALS": "y"})
+
+
+def test_the_value_of_an_unknown_variable_is_not_logged() -> None:
+    lines = Lines()
+    log = logger_to(lines)
+    add_variables(parse_arguments([]), {"ETCD_S3_SECRET_KEY": "s3cret"}, log)
+    close_logger(log)
+
+    (line,) = lines.lines
+    assert json.loads(line)["environment-variable"] == "ETCD_S3_SECRET_KEY"
+    assert b"s3cret" not in line
