@@ -8,7 +8,7 @@ import random
 import subprocess
 import threading
 import time
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager, nullcontext, suppress
 from urllib.parse import urlsplit
 
 import pytest
@@ -308,7 +308,7 @@ def test_a_configuration_file_does_not_hide_the_setting(tmp_path, capfd, flags, 
 
 
 @pytest.mark.parametrize(
-    ("flag", "variables", "is_warned"),
+    ("flag", "variables", "is_refused"),
     [
         ("--name=a", {}, False),
         ("--initial-root-password-file=", {}, True),
@@ -317,13 +317,14 @@ def test_a_configuration_file_does_not_hide_the_setting(tmp_path, capfd, flags, 
         ("--config-file=etcd.yaml", {}, True),
     ],
 )
-def test_an_empty_setting_is_warned_of(tmp_path, monkeypatch, capfd, flag, variables, is_warned):
+def test_an_empty_setting_stops_the_start(tmp_path, monkeypatch, capfd, flag, variables, is_refused):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "etcd.yaml").write_text('initial-root-password-file: ""')
 
-    close_logger(prepare(["etcd", flag], variables).log)
+    with pytest.raises(EarlyExit) if is_refused else nullcontext():
+        close_logger(prepare(["etcd", flag], variables).log)
 
-    assert ("a new cluster starts without authentication" in capfd.readouterr().err) == is_warned
+    assert ("initial-root-password-file is empty" in capfd.readouterr().err) == is_refused
 
 
 def test_a_password_that_is_lost_before_it_was_set_stops_the_member(tmp_path):

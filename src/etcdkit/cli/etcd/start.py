@@ -27,10 +27,10 @@ from etcdkit.cli.etcd.usage import USAGE, flags_text, version_text
 from etcdkit.embed.log_setup import build_configured_logger
 from etcdkit.embed.settings.config import V2_NOT_YET, Config
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, NotSupportedYet, ShadowedVariable, StartError
-from etcdkit.embed.settings.flag_table import BY_NAME
 from etcdkit.embed.settings.flags import HelpWanted, ParsedServerFlags, UsageError, parse_arguments
 from etcdkit.embed.settings.initial_cluster import check_before_resolving
 from etcdkit.embed.settings.precedence import config_of_file, config_of_flags, with_default_cluster
+from etcdkit.embed.settings.protection import ROOT_PASSWORD_FLAG, refuse_empty_root_password, refuse_ignored_protection
 from etcdkit.embed.settings.unsupported import refuse_unsupported
 from etcdkit.embed.settings.validate import check_config, check_start
 from etcdkit.embed.settings.variables import CONFIG_FILE_VARIABLE, add_variables
@@ -44,7 +44,6 @@ DEFAULT_DATA_DIR_VARIABLE: Final = "ETCDKIT_DEFAULT_DATA_DIR"
 
 # Only the owner has access, as in etcd.
 DATA_DIRECTORY_MODE: Final = 0o700
-ROOT_PASSWORD_FLAG: Final = "initial-root-password-file"
 SHADOWED_TEXT: Final = (
     "conflicting environment variable is shadowed by corresponding command-line flag "
     "(either unset environment variable or disable flag))"
@@ -149,34 +148,15 @@ def _gather(
     path = _file_name(parsed, environment)
     if path:
         of_file = _read_file(path, log)
-        _refuse_ignored_root_password(parsed, environment, of_file)
-        _warn_of_empty_root_password(of_file, environment, log)
+        refuse_ignored_protection(parsed, environment, of_file)
+        refuse_empty_root_password(of_file if ROOT_PASSWORD_FLAG in of_file.values else parsed, environment)
         parsed.warnings += of_file.warnings
         return config_of_file(of_file)
     add_variables(parsed, environment, log)
     for name in parsed.ignored:
         log_warn(log, "flag is no longer supported; ignoring it", flag=f"-{name}")
-    _warn_of_empty_root_password(parsed, environment, log)
+    refuse_empty_root_password(parsed, environment)
     return config_of_flags(parsed)
-
-
-def _refuse_ignored_root_password(
-    parsed: ParsedServerFlags, environment: Mapping[str, str], of_file: ParsedServerFlags
-) -> None:
-    """Other settings beside a file are ignored, as in etcd. Without this one, a new cluster would stay open."""
-    name = ROOT_PASSWORD_FLAG
-    is_given = parsed.values.get(name) or environment.get(BY_NAME[name].variable)
-    if is_given and not of_file.values.get(name):
-        raise ConfigError(f"--{name} and its variable have no effect beside a configuration file; add the key {name}")
-
-
-def _warn_of_empty_root_password(
-    settings: ParsedServerFlags, environment: Mapping[str, str], log: logging.Logger
-) -> None:
-    """A template with a variable that is not set gives an empty value."""
-    name = ROOT_PASSWORD_FLAG
-    if settings.values.get(name, environment.get(BY_NAME[name].variable)) == "":
-        log_warn(log, f"{name} is empty, so a new cluster starts without authentication")
 
 
 def _read_file(path: str, log: logging.Logger) -> ParsedServerFlags:

@@ -140,6 +140,7 @@ class Config(ServerSettings):
 
     # Auth
     initial_root_password_file: str = ""
+    trust_peer_network: bool = False
 
     # Profiling, monitoring, logging, tracing
     enable_pprof: bool = False

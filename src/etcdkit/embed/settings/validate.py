@@ -18,6 +18,7 @@ from etcdkit.embed.settings.compaction_retention import MODES, read_compaction_r
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
+from etcdkit.embed.settings.protection import check_protection
 from etcdkit.state.auth.token_options import TokenOptionsError, make_tokens
 from etcdkit.transport.tls.ciphers import find_unknown_suite
 
@@ -185,9 +186,10 @@ def check_start(config: Config) -> None:
 
 
 def check_server_settings(config: Config) -> None:
-    """Raise StartError for settings that a server reads only after its store is opened, and perhaps converted."""
+    """Raise StartError for settings that would leave a port open, or fail only after the store is converted."""
     read_compaction_retention(config)
     _check_auth_token(config.auth_token)
+    check_protection(config)
 
 
 def _check_auth_token(text: str) -> None:

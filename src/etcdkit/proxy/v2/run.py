@@ -15,6 +15,7 @@ from etcdkit.embed.discovery.dns import find_cluster_in_dns
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
+from etcdkit.embed.settings.protection import check_client_certificates
 from etcdkit.embed.tls import MemberTls
 from etcdkit.proxy.v2.app import V2Proxy
 from etcdkit.proxy.v2.director import Director
@@ -36,6 +37,7 @@ async def serve_v2_proxy(
     log_info(log, "v2 API proxy starting")
     loop = asyncio.get_running_loop()
     _check_tls(config)
+    check_client_certificates(config)
     tls = MemberTls(config, log, loop)
     config.proxy_path.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = config.proxy_path / FILE_NAME

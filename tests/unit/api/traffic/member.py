@@ -97,9 +97,8 @@ def basic(credentials):
 async def running_member(directory, log=None, **settings):
     config = make_config(
         directory,
-        listen_client_urls=("http://127.0.0.1:0",),
         listen_peer_urls=(f"http://127.0.0.1:{free_port()}",),
-        **{"bcrypt_cost": 4, "unsafe_no_fsync": True, **settings},
+        **{"listen_client_urls": ("http://127.0.0.1:0",), "bcrypt_cost": 4, "unsafe_no_fsync": True, **settings},
     )
     etcd = Etcd(config, log or silent_logger())
     await etcd.start()

@@ -17,6 +17,7 @@ from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb import v3election_pb2, v3lock_pb2
 from etcdkit.state.request import proposal as kinds
+from tests.certificates import Authority
 from tests.unit.api.traffic.member import basic, running_member
 from tests.unit.event_loop import run, until
 
@@ -406,7 +407,11 @@ def test_refusals_of_the_gateway_itself(tmp_path):
         await member.etcd._services._web.clients_app(scope, None, sent.put)
         assert sent.get_nowait()["status"] == 400
 
-    lines = [line for line in audited(tmp_path, scenario, client_cert_auth=True) if "api" in line]
+    authority = Authority(tmp_path, "ca")
+    pair = authority.issue("member")
+    tls = {"cert_file": str(pair.cert), "key_file": str(pair.key), "trusted_ca_file": str(authority.cert)}
+    tls |= {"client_cert_auth": True, "listen_client_urls": ("http://127.0.0.1:0", "https://127.0.0.1:0")}
+    lines = [line for line in audited(tmp_path, scenario, **tls) if "api" in line]
 
     assert brief(lines, "api", "method", "result", "certificate") == [
         ("gateway", "KV/Put", "failed", None),

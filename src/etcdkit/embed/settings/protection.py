@@ -1,0 +1,108 @@
+"""Refuses settings that are meant to keep strangers out, but would not.
+
+Only the settings decide, never the data or the cluster. So the first start with them is the one that fails, and not a
+restart months later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from etcdkit.base.urls import is_local, parse_url
+from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.errors import ConfigError, StartError
+from etcdkit.embed.settings.flag_table import BY_NAME, FILE_ONLY
+from etcdkit.embed.settings.flags import ParsedServerFlags, parse_value
+
+ROOT_PASSWORD_FLAG: Final = "initial-root-password-file"
+_FLAGS: Final = BY_NAME | FILE_ONLY
+# By the prefix of a side's flags: those that limit who may connect.
+_LIMITING_FLAGS: Final = {
+    "": (
+        "client-cert-auth", "trusted-ca-file", "client-crl-file", "client-cert-allowed-cn",
+        "client-cert-allowed-hostname",
+    ),
+    "peer-": (
+        "peer-client-cert-auth", "peer-trusted-ca-file", "peer-crl-file", "peer-cert-allowed-cn",
+        "peer-cert-allowed-hostname",
+    ),
+}  # fmt: skip
+
+
+def check_protection(config: Config) -> None:
+    """Raise StartError if a port of a member would be more open than its settings say."""
+    check_client_certificates(config)
+    _check_certificates(config, "peer-", config.listen_peer_urls)
+    _check_peer_port(config)
+
+
+def check_client_certificates(config: Config) -> None:
+    """The same for the client ports alone: a v2 proxy has no others."""
+    _check_certificates(config, "", (*config.listen_client_urls, *config.listen_client_http_urls))
+
+
+def _check_certificates(config: Config, side: str, urls: Sequence[str]) -> None:
+    def is_set(flag: str) -> bool:
+        return bool(getattr(config, _FLAGS[flag].config_field))
+
+    has_tls = any(parse_url(url).is_secure for url in urls)
+    is_self_signed = is_set(f"{side}auto-tls") and not (is_set(f"{side}cert-file") or is_set(f"{side}key-file"))
+    if has_tls and is_self_signed and (flag := next(filter(is_set, _LIMITING_FLAGS[side]), None)):
+        raise StartError(
+            f"--{flag} has no effect with --{side}auto-tls, which checks no certificates; "
+            f"set --{side}cert-file and --{side}key-file, or remove --{flag}"
+        )
+    flag = f"{side}client-cert-auth"
+    if not is_set(flag):
+        return
+    for url in urls:
+        # Installers add such a URL for tools on the same machine.
+        if not parse_url(url).is_secure and not (has_tls and is_local(url)):
+            raise StartError(f"--{flag} has no effect on {url}, which has no TLS; use https, or remove --{flag}")
+    if not is_set(f"{side}trusted-ca-file"):
+        raise StartError(
+            f"--{flag} needs --{side}trusted-ca-file; without it, a certificate from any CA of the system is accepted"
+        )
+
+
+def _check_peer_port(config: Config) -> None:
+    """Whoever reaches the peer port can act as a member, which no password or client certificate prevents."""
+    if config.trust_peer_network or not (config.client_cert_auth or config.initial_root_password_file):
+        return
+    flag = "client-cert-auth" if config.client_cert_auth else ROOT_PASSWORD_FLAG
+    for url in config.listen_peer_urls:
+        if not is_local(url) and not (parse_url(url).is_secure and config.peer_trusted_ca_file):
+            raise StartError(
+                f"--{flag} does not protect the peer port {url}, where anyone can read and change all data; "
+                "require certificates there (https, --peer-client-cert-auth and --peer-trusted-ca-file), "
+                "or set --trust-peer-network if only members can reach it"
+            )
+
+
+def refuse_ignored_protection(
+    parsed: ParsedServerFlags, environment: Mapping[str, str], of_file: ParsedServerFlags
+) -> None:
+    """Raise ConfigError. Flags and variables beside a file are ignored, as in etcd; these would leave a port open."""
+    for name in (ROOT_PASSWORD_FLAG, *_LIMITING_FLAGS[""], *_LIMITING_FLAGS["peer-"]):
+        if _is_given(name, parsed, environment) and not of_file.values.get(name):
+            raise ConfigError(
+                f"--{name} and its variable have no effect beside a configuration file; add the key {name}"
+            )
+
+
+def _is_given(name: str, parsed: ParsedServerFlags, environment: Mapping[str, str]) -> bool:
+    flag = _FLAGS[name]
+    if name in parsed.values or not (text := environment.get(flag.variable)):
+        return bool(parsed.values.get(name))
+    try:
+        return bool(parse_value(flag, text))
+    except ValueError:
+        return True  # such as `yes`
+
+
+def refuse_empty_root_password(settings: ParsedServerFlags, environment: Mapping[str, str]) -> None:
+    """Raise ConfigError. A template gives an empty value if its variable is not set."""
+    name = ROOT_PASSWORD_FLAG
+    if settings.values.get(name, environment.get(BY_NAME[name].variable)) == "":
+        raise ConfigError(f"{name} is empty, so a new cluster would have no authentication; name a file, or remove it")

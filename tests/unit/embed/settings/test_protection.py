@@ -1,0 +1,134 @@
+"""Settings that keep strangers out either work, or stop the start."""
+
+import asyncio
+
+import pytest
+
+from etcdkit.base.log import close_logger, silent_logger
+from etcdkit.cli.etcd.start import EarlyExit, prepare
+from etcdkit.embed.etcd import Etcd
+from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.errors import StartError
+from etcdkit.proxy.v2.run import serve_v2_proxy
+
+FAR = "192.0.2.1"
+CLIENT_PAIR = "--cert-file=c --key-file=k"
+PEER_PAIR = "--peer-cert-file=c --peer-key-file=k"
+CLIENT_AUTH = "--client-cert-auth --trusted-ca-file=ca"
+PEER_AUTH = "--peer-client-cert-auth --peer-trusted-ca-file=ca"
+PASSWORD = "--initial-root-password-file=password"
+
+
+def clients(*urls):
+    return f"--listen-client-urls={','.join(urls)} --advertise-client-urls={urls[0]}"
+
+
+def peers(*urls):
+    return f"--name=a --listen-peer-urls={','.join(urls)} --initial-advertise-peer-urls={urls[0]}"
+
+
+MUTUAL_TLS = f"{clients(f'https://{FAR}:1')} {CLIENT_PAIR} {CLIENT_AUTH}"
+TLS_PEERS = f"{peers(f'https://{FAR}:2')} {PEER_PAIR}"
+PLAIN_PEERS = peers(f"http://{FAR}:2")
+
+
+@pytest.fixture
+def refusal(tmp_path, monkeypatch, capfd):
+    """Return the log of a start that is refused, or an empty text."""
+    monkeypatch.chdir(tmp_path)
+
+    def start(flags, **variables):
+        capfd.readouterr()
+        try:
+            close_logger(prepare(["etcd", *flags.split()], variables).log)
+        except EarlyExit as exit:
+            assert exit.code == 1
+            return capfd.readouterr().err
+        return ""
+
+    return start
+
+
+@pytest.mark.parametrize(
+    ("flags", "text"),
+    [
+        (f"{CLIENT_PAIR} {CLIENT_AUTH}", "--client-cert-auth has no effect on http://localhost:2379"),
+        (f"{clients(f'https://{FAR}:1', 'http://0.0.0.0:3')} {CLIENT_PAIR} {CLIENT_AUTH}", "on http://0.0.0.0:3"),
+        (f"{MUTUAL_TLS} --listen-client-http-urls=http://{FAR}:3", f"no effect on http://{FAR}:3"),
+        (f"{clients(f'https://{FAR}:1')} --auto-tls {CLIENT_AUTH}", "--client-cert-auth has no effect with --auto-tls"),
+        (f"{clients(f'https://{FAR}:1')} --auto-tls --trusted-ca-file=ca", "--trusted-ca-file has no effect with"),
+        (f"{clients(f'https://{FAR}:1')} {CLIENT_PAIR} --client-cert-auth", "needs --trusted-ca-file"),
+        (f"{PLAIN_PEERS} {PEER_PAIR} {PEER_AUTH}", f"--peer-client-cert-auth has no effect on http://{FAR}:2"),
+        (f"{peers(f'https://{FAR}:2')} --peer-auto-tls {PEER_AUTH}", "has no effect with --peer-auto-tls"),
+        (f"{peers(f'https://{FAR}:2')} --peer-auto-tls --peer-cert-allowed-cn=a", "--peer-cert-allowed-cn has no"),
+        (f"{TLS_PEERS} --peer-client-cert-auth --trust-peer-network", "needs --peer-trusted-ca-file"),
+    ],
+)
+def test_a_demand_for_certificates_that_has_no_effect_is_refused(refusal, tmp_path, flags, text):
+    assert text in refusal(flags)
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("protection", [PASSWORD, MUTUAL_TLS])
+@pytest.mark.parametrize(
+    "peer_flags",
+    [
+        PLAIN_PEERS,
+        TLS_PEERS,
+        f"{peers(f'https://{FAR}:2')} --peer-auto-tls",
+        f"{peers(f'https://{FAR}:2', 'http://[::]:3')} {PEER_PAIR} --peer-trusted-ca-file=ca",
+    ],
+)
+def test_an_open_peer_port_is_refused_until_its_network_is_trusted(refusal, protection, peer_flags):
+    assert "or set --trust-peer-network" in refusal(f"{protection} {peer_flags}")
+    assert not refusal(f"{protection} {peer_flags} --trust-peer-network")
+    assert not refusal(f"{protection} {peer_flags}", ETCD_TRUST_PEER_NETWORK="true")
+
+
+@pytest.mark.parametrize(
+    "flags",
+    [
+        PLAIN_PEERS,
+        PASSWORD,
+        MUTUAL_TLS,
+        f"{PASSWORD} {peers('http://[::1]:2')}",
+        f"{PASSWORD} {TLS_PEERS} {PEER_AUTH}",
+        f"{PASSWORD} {TLS_PEERS} --peer-trusted-ca-file=ca",
+        f"{MUTUAL_TLS} --auto-tls {TLS_PEERS} {PEER_AUTH} --peer-auto-tls",
+        f"{MUTUAL_TLS} --listen-metrics-urls=http://{FAR}:3",
+        f"{clients(f'https://{FAR}:1', 'http://127.0.0.1:1', 'unix://socket:0')} {CLIENT_PAIR} {CLIENT_AUTH}",
+    ],
+)
+def test_settings_that_keep_their_promise_start(refusal, flags):
+    assert not refusal(flags)
+
+
+@pytest.mark.parametrize("name", ["client-cert-auth", "peer-client-cert-auth", "trusted-ca-file", "peer-crl-file"])
+def test_a_configuration_file_does_not_hide_a_protection(refusal, tmp_path, name):
+    (tmp_path / "file").write_text("data-dir: data\n")
+    variable = "ETCD_" + name.upper().replace("-", "_")
+
+    assert f"add the key {name}" in refusal(f"--config-file=file --{name}=true")
+    assert f"add the key {name}" in refusal("--config-file=file", **{variable: "true"})
+
+
+def test_settings_beside_a_configuration_file_may_repeat_it_or_be_off(refusal, tmp_path):
+    (tmp_path / "file").write_text(
+        f"listen-client-urls: https://{FAR}:1\nlisten-peer-urls: http://{FAR}:2\ntrust-peer-network: true\n"
+        "client-transport-security: {cert-file: c, key-file: k, trusted-ca-file: ca, client-cert-auth: true}\n"
+    )
+
+    assert not refusal(f"--config-file=file {CLIENT_AUTH}", ETCD_PEER_CLIENT_CERT_AUTH="false", ETCD_PEER_CRL_FILE="")
+
+
+def test_an_embedded_member_and_a_v2_proxy_refuse_too(tmp_path):
+    urls = ("http://127.0.0.1:0",)
+    config = Config(data_dir=str(tmp_path), listen_client_urls=urls, listen_peer_urls=urls, client_cert_auth=True)
+
+    async def start_both():
+        with pytest.raises(StartError, match="--client-cert-auth has no effect"):
+            await Etcd(config, silent_logger()).start()
+        with pytest.raises(StartError, match="--client-cert-auth has no effect"):
+            await serve_v2_proxy(config, silent_logger(), on_ready=pytest.fail, until=asyncio.Event())
+
+    asyncio.run(start_both())
