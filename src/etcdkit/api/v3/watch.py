@@ -11,9 +11,11 @@ made for each stream, and need room in the budget: see watch_grants.py.
 A new watch of a client that is above its limits is tried again later, and the call's next requests wait behind it.
 Clients take a cancellation as final, and they open all their watches at once after a restart.
 
-Errors of a single watch are reported in the stream, as in etcd. Only two things end the call: a message that is not a
-valid WatchRequest, and the loss of the leader if the client requires one. A client that ends its requests still gets
-events.
+Errors of a single watch are reported in the stream, as in etcd. The call fails at a message that is not a valid
+WatchRequest, and at the loss of the leader if the client requires one.
+
+A client that ends its requests still gets events. Its call ends once nothing more can be sent. etcd keeps such calls,
+but here they would use up the streams of the connection: jetcd leaves one behind for each closed watcher.
 
 Source: etcdserverpb.Watch. Upstream: v3rpc/watch.go.
 """
@@ -147,6 +149,14 @@ class WatchApi:
             handler.delays = 0
             if not handler.is_full:
                 handler.call.resume_reading()
+            self.finish_if_spent(handler)
+
+    def finish_if_spent(self, handler: WatchCall) -> None:
+        """End a call that will have no further request and no further response."""
+        stream_id = handler.stream_id
+        if handler.has_ended and not handler.delays and stream_id in self._calls and self._watches.is_spent(stream_id):
+            self.closed(handler)
+            handler.call.finish()
 
     def is_paused(self, handler: WatchCall) -> bool:
         return self._grants.is_waiting(handler.stream_id)
@@ -190,6 +200,8 @@ class WatchApi:
                 origin = handler.web_origin
                 watches.block(stream_id, None if origin is None else origin.is_socket_full)
                 handler.call.pause_reading()
+            if handler.has_ended:
+                self.finish_if_spent(handler)
         self._charge_backlog()
         if watches.has_work:
             self._step_soon()

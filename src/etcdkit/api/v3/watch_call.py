@@ -35,6 +35,8 @@ class CallOwner(Protocol):
 
     def is_paused(self, handler: WatchCall) -> bool: ...
 
+    def finish_if_spent(self, handler: WatchCall) -> None: ...
+
     def drained(self, handler: WatchCall) -> None: ...
 
     def closed(self, handler: WatchCall) -> None: ...
@@ -43,7 +45,7 @@ class CallOwner(Protocol):
 class WatchCall:
     """One call of Watch: the transport's StreamHandler."""
 
-    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "delays", "_owner")
+    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "has_ended", "delays", "_owner")
 
     def __init__(self, owner: CallOwner, call: Call, stream_id: int, *, requires_leader: bool) -> None:
         self._owner = owner
@@ -51,6 +53,7 @@ class WatchCall:
         self.stream_id = stream_id
         self.requires_leader = requires_leader
         self.is_full = False
+        self.has_ended = False  # the client sends no more requests
         self.delays = 0  # how often the request that waits for the limits was tried; 0: none waits
 
     @property
@@ -73,7 +76,8 @@ class WatchCall:
         self._owner.handle(self, message)
 
     def on_end(self) -> None:
-        """The client sends no more requests, but still reads events."""
+        self.has_ended = True
+        self._owner.finish_if_spent(self)
 
     def on_close(self, error: int, /) -> None:
         self._owner.closed(self)

@@ -13,6 +13,8 @@ Which shared watch a client's watch joins
 If a client does not read, its busy watches leave the shared ones after BACKLOG_BYTES_MAX, earlier if memory is short.
 Once it has read, they continue after the last event that it was sent.
 
+As at a member, a call ends once its requests have ended and nothing more can be sent.
+
 Upstream: server/proxy/grpcproxy/watch.go, watch_broadcast.go.
 """
 
@@ -94,9 +96,10 @@ class ProxiedWatch:
             response.watch_id = self.id
         message = response.SerializeToString()
         self.stream.send([message], len(message))
+        self.stream.finish_if_spent()
 
     def fail(self, error: EtcdError) -> None:
-        self.stream.call.fail(error.code, error.text)
+        self.stream.fail(error)
 
     def lose_leader(self) -> None:
         if self.stream.call.metadata(b"hasleader") == b"true":
@@ -114,12 +117,15 @@ class WatchStream:
         self._unread_bytes = 0  # Written since `write` reported a full queue.
         self._waiting: list[ProxiedWatch] = []  # Paused until the client has read.
         self._is_progress_due = False  # Send progress once all watches have their shared one.
+        self.progress_tasks = 0  # Those that ask members for this call's progress.
+        self._has_ended = False  # The client sends no more requests.
+        self._is_over = False  # The call was ended here. Its watches stay until `on_close`.
 
     def on_message(self, message: bytes, /) -> None:
         try:
             request = parse(rpc.WatchRequest, message)
         except EtcdError as error:
-            self.call.fail(error.code, error.text)
+            self.fail(error)
             return
         kind = request.WhichOneof("request_union")
         if kind == "create_request":
@@ -130,7 +136,22 @@ class WatchStream:
             self._proxy.tell_progress(self)
 
     def on_end(self) -> None:
-        pass
+        self._has_ended = True
+        self.finish_if_spent()
+
+    def finish_if_spent(self) -> None:
+        """End a call that will have no further request and no further response."""
+        if not self._has_ended or self._is_over or self.progress_tasks or self._waiting:
+            return
+        if all(watch.is_confirmed and watch.shared is None for watch in self._watches.values()):  # See `forget`.
+            self._is_over = True
+            self.call.finish()
+
+    def fail(self, error: EtcdError) -> None:
+        """End the call. Each of its watches may fail for the same reason."""
+        if not self._is_over:
+            self._is_over = True
+            self.call.fail(error.code, error.text)
 
     def on_drain(self) -> None:
         self._unread_bytes = 0
@@ -145,7 +166,7 @@ class WatchStream:
             self._proxy.leave(watch)
 
     def send(self, pieces: list[bytes], size: int, source: ProxiedWatch | None = None) -> None:
-        if self.call.write(pieces):
+        if self._is_over or self.call.write(pieces):
             return
         accounts = self.call.accounts
         # One large message fills the queue of a fast client, too.
@@ -314,7 +335,13 @@ class WatchProxy:
 
     def tell_progress(self, stream: WatchStream) -> None:
         """Tell a client the revision up to which it has received all events."""
-        self._tasks.start(self._tell_progress(stream))
+        stream.progress_tasks += 1
+        self._tasks.start(self._run_progress_task(stream))
+
+    async def _run_progress_task(self, stream: WatchStream) -> None:
+        await self._tell_progress(stream)
+        stream.progress_tasks -= 1
+        stream.finish_if_spent()
 
     async def _tell_progress(self, stream: WatchStream) -> None:
         while not (stream.call.closed or stream.defers_progress()):

@@ -201,6 +201,12 @@ class WatchableStore:
         stream = self._streams[stream_id]
         return not (stream.is_slow or stream.unsynced_count)
 
+    def is_spent(self, stream_id: int) -> bool:
+        """Whether the stream has no watcher and no response to come, so that only a request could give it output."""
+        stream = self._streams[stream_id]
+        has_watcher = any(watcher is not None for watcher in stream.watchers.values())
+        return not (has_watcher or stream.outbox or stream.is_progress_wanted)
+
     # -- requests
 
     def create(self, stream_id: int, request: rpc_pb2.WatchCreateRequest) -> None:

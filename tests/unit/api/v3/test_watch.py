@@ -14,7 +14,7 @@ import pytest
 from etcdkit.api.v3.watch import MALFORMED_TEXT, WatchApi
 from etcdkit.api.v3.watch_call import WatchCall
 from etcdkit.api.v3.watch_grants import PARTS_MAX
-from etcdkit.base.errors import EtcdError, NoLeader
+from etcdkit.base.errors import EtcdError, NoLeader, RequestTooManyRequests
 from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.store import Store
@@ -221,6 +221,58 @@ def test_client_that_asks_no_more_still_listens(server: Server) -> None:
     server.put(b"a")
     assert [len(response.events) for response in hear(call)] == [0, 1]
     assert call.status is None
+
+
+@pytest.mark.parametrize("requests", [[], [create(key=b"a"), cancel(0)], [create(key=b"secret")], [PROGRESS]], ids=len)
+def test_a_call_without_watchers_ends_with_its_requests(server, requests):
+    call = FakeCall()
+    handler = server.open(call)
+    for request in requests:
+        handler.on_message(request)
+    assert call.status is None
+    handler.on_end()
+    assert (call.status, len(hear(call)), server.watches.stream_count) == ((0, ""), len(requests), 0)
+
+
+def test_a_call_without_requests_ends_when_a_compaction_ends_its_last_watcher(server):
+    for _ in range(3):
+        server.put(b"a")
+    server.store.apply_compaction(rpc_pb2.CompactionRequest(revision=4))
+    call = FakeCall()
+    handler = server.open(call)
+    handler.on_message(create(key=b"a", start_revision=2))
+    handler.on_end()
+    assert call.status is None
+    server.turns.run()
+    assert (call.status, hear(call)[-1].compact_revision) == ((0, ""), 4)
+
+
+def test_a_call_without_requests_waits_for_its_progress_response(server):
+    call = FakeCall(room=2)
+    handler = server.open(call)
+    for request in (create(key=b"a"), cancel(0), PROGRESS):
+        handler.on_message(request)
+    handler.on_end()
+    assert (call.status, len(hear(call))) == (None, 2)
+    handler.on_drain()
+    server.turns.run()
+    assert (call.status, [response.watch_id for response in hear(call)]) == ((0, ""), [-1])
+
+
+def test_a_call_without_requests_waits_for_its_delayed_watch(server):
+    class Limited(NoSecrets):
+        def check_watch(self, call, key, range_end):
+            server.api._permission = NoSecrets()
+            raise RequestTooManyRequests
+
+    server.api._permission = Limited()
+    call = FakeCall()
+    handler = server.open(call)
+    handler.on_message(create(key=b"secret"))
+    handler.on_end()
+    assert call.status is None
+    server.turns.wait()
+    assert (call.status, [response.canceled for response in hear(call)]) == ((0, ""), [True])
 
 
 def test_slow_reader_is_neither_written_to_nor_read_from(server: Server) -> None:

@@ -508,3 +508,50 @@ def test_a_client_can_log_in_again_if_its_token_expired_before_a_pause():
         assert (slow.call.status, slow.call.written) == ((UNAVAILABLE, "expired"), [])
 
     play(scenario)
+
+
+@pytest.mark.parametrize("is_cancelled_by_client", [True, False])
+def test_a_call_ends_when_it_has_no_requests_and_no_watches(is_cancelled_by_client):
+    async def scenario(member, proxy):
+        client = Client(proxy)
+        client.create()
+        if not is_cancelled_by_client:
+            client.stream.on_end()
+        stream = await confirmed(member)
+        stream.send(events(member.revision + 1))
+        await client.read(2)
+        assert client.call.status is None
+        if is_cancelled_by_client:
+            client.cancel(0)
+            client.stream.on_end()
+        else:
+            stream.send(rpc.WatchResponse(canceled=True, compact_revision=9))
+        assert [response.canceled for response in await client.read()] == [True]
+        assert client.call.status == (0, "")
+
+    play(scenario)
+
+
+def test_a_call_without_requests_waits_for_its_progress_response():
+    async def scenario(member, proxy):
+        client = Client(proxy)
+        client.ask_progress()
+        client.stream.on_end()
+        assert [response.watch_id for response in await client.read()] == [-1]
+        assert client.call.status == (0, "")
+
+    play(scenario)
+
+
+def test_a_call_fails_once_if_several_of_its_watches_are_refused():
+    async def scenario(member, proxy):
+        client = Client(proxy)
+        client.create()
+        client.create()
+        stream = await confirmed(member)
+        await client.read(2)
+        stream.send(rpc.WatchResponse(created=True, canceled=True, cancel_reason="denied"))
+        await until(lambda: client.call.status)
+        assert client.call.status == (UNAVAILABLE, "denied")
+
+    play(scenario)
