@@ -88,7 +88,8 @@ def test_operations() -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "code"), [("get", 3), ("watch k", 3), ("get k -w json", 3), ("get -h", 3), ("put k", 128)]
+    ("line", "code"),
+    [("get", 3), ("watch k", 3), ("get k -w json", 3), ("get -h", 3), ("put k", 128), ("put k a b", 128)],
 )
 def test_wrong_operations(line: str, code: int) -> None:
     with pytest.raises(Exit) as caught:

@@ -49,6 +49,8 @@ def parse_put(flags: ParsedFlags, read_value: Callable[[], bytes]) -> rpc.PutReq
     ignore_value = flags.boolean("ignore-value")
     if ignore_value and len(words) > 1:
         raise Exit(BAD_ARGS, "put command needs only 1 argument when 'ignore-value' is set")
+    if len(words) > 2:
+        raise Exit(BAD_ARGS, "put command takes one key and one value: put a value with spaces in quotes")
     value = b""
     if not ignore_value:
         value = to_bytes(words[1]) if len(words) > 1 else read_value()

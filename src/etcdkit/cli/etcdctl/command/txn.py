@@ -47,9 +47,9 @@ def run(session: Session) -> None:
     while line := _read_line():
         compares.append(_parse_compare_line(line))
     _prompt("success requests (get, put, del):", interactive)
-    success = _read_operations(session.behavior)
+    success = _read_operations(session.behavior, session)
     _prompt("failure requests (get, put, del):", interactive)
-    failure = _read_operations(session.behavior)
+    failure = _read_operations(session.behavior, session)
     # As in etcdctl: a transaction has no time limit.
     response = client.kv.txn(compares, success, failure, timeout=None)
     session.printer().txn(response)
@@ -76,14 +76,14 @@ def _parse_compare_line(line: str) -> rpc.Compare:
         raise Exit(INVALID_INPUT, str(error)) from None
 
 
-def _read_operations(behavior: Behavior) -> list[Operation]:
+def _read_operations(behavior: Behavior, session: Session | None = None) -> list[Operation]:
     operations = []
     while line := _read_line():
-        operations.append(parse_operation(line, behavior))
+        operations.append(parse_operation(line, behavior, session))
     return operations
 
 
-def parse_operation(line: str, behavior: Behavior = V3_5) -> Operation:
+def parse_operation(line: str, behavior: Behavior = V3_5, session: Session | None = None) -> Operation:
     """Return the request for a line of a transaction."""
     words = split_line(line)
     if len(words) < 2:
@@ -100,4 +100,4 @@ def parse_operation(line: str, behavior: Behavior = V3_5) -> Operation:
     if words[0] == "get":
         return parse_get(flags)
     # Standard input contains the transaction itself, so it cannot provide a missing value.
-    return parse_put(flags, bytes) if words[0] == "put" else parse_delete(flags, behavior)
+    return parse_put(flags, bytes) if words[0] == "put" else parse_delete(flags, behavior, session)

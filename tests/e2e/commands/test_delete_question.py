@@ -1,0 +1,51 @@
+"""`del KEY END` asks on a terminal, and only there."""
+
+import os
+import pty
+import subprocess
+
+import pytest
+
+from etcdkit.testing import EtcdServer
+from tests.harness import clean_environment
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
+
+QUESTION = b'Delete all keys from "a" up to, but without, "z" (count: 2)? [y/N] '
+
+
+@pytest.fixture(scope="module")
+def server():
+    with EtcdServer() as server:
+        yield server
+
+
+@pytest.mark.parametrize(
+    ("line", "typed", "redirected", "is_asked", "is_deleted"),
+    [
+        ("del a z", b"\n", None, True, False),
+        ("del a z", b"\x04", None, True, False),
+        ("del a z", b"y\n", None, True, True),
+        ("txn", b"\ndel a z\nno\n\n\n", None, True, False),
+        ("del a z --range", b"", None, False, True),
+        ("del a z", b"", "stdin", False, True),
+        ("del a z", b"", "stdout", False, True),
+    ],
+)
+def test_a_range_is_deleted_only_if_it_is_meant(server, line, typed, redirected, is_asked, is_deleted):
+    keyboard, terminal = pty.openpty()
+    streams = {name: subprocess.DEVNULL if name == redirected else terminal for name in ("stdin", "stdout", "stderr")}
+    command = [ours_binary("etcdctl"), f"--endpoints={server.endpoint}", f"--command-timeout={PATIENCE_SECONDS}s"]
+    with server.client(timeout=PATIENCE_SECONDS) as client, open(keyboard, "rb", 0) as screen, open(terminal, "wb"):
+        for key in "amz":
+            client.put(key, "value")
+        os.write(keyboard, typed)
+
+        done = subprocess.run([*command, *line.split()], **streams, env=clean_environment(), timeout=PATIENCE_SECONDS)
+
+        os.write(terminal, b"$")
+        shown = b""
+        while not shown.endswith(b"$"):
+            shown += screen.read(4096)
+        assert (QUESTION in shown) == is_asked
+        assert (done.returncode, client.get("m") is None) == (0 if is_deleted else 1, is_deleted)
