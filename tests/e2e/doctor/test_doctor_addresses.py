@@ -53,7 +53,7 @@ def test_an_advertised_zero_address_hides_no_dead_member():
     with EtcdCluster() as cluster:
         first, _, last = cluster.members
         zero = f"http://0.0.0.0:{first.endpoint.partition(':')[2]}"  # On Linux it leads to loopback.
-        assert "Warning" not in ctl(cluster, "endpoint", "health", "--cluster", PATIENT).stderr
+        last_id = ctl(Target([last.endpoint]), "endpoint", "status", PATIENT).stdout.split(", ")[1]
         assert "leads each client to its own machine" not in last.log
         restart(last, [f"--advertise-client-urls={zero}"])
         wait_until(lambda: "leads each client to its own machine" in last.log, lambda: last.log)
@@ -63,10 +63,15 @@ def test_an_advertised_zero_address_hides_no_dead_member():
         found = report(at_first, ["members"], only("members"), PATIENT, **one_finding)
         assert "--endpoints=ALL_MEMBERS" in found["members"]["command"]
 
+        assert ctl(cluster, "endpoint", "health", "--cluster", PATIENT).returncode == 0  # by its own address
+        for command in ("endpoint health", "endpoint status", "endpoint hashkv", "defrag"):
+            done = ctl(at_first, *command.split(), "--cluster", PATIENT)
+            assert done.returncode == 1 and "answered in place of member" in done.stderr, command
+
         last.kill()
 
-        done = wait_until(lambda: (it := ctl(at_first, "endpoint", "health", "--cluster")).returncode == 0 and it)
-        assert done.stderr.count(f"Warning: the advertised URL {zero} leads each client to its own machine") == 1
+        absence = f"answered in place of member {last_id}"
+        wait_until(lambda: absence in (it := ctl(cluster, "endpoint", "health", "--cluster")).stderr and it.returncode)
         two_work = {"until": lambda found: found["working_voters"] == 2}
         found = report(cluster, ["members", "not-checked"], only("members"), "--command-timeout=2s", **two_work)
         assert found["members"]["command"] == f"systemctl restart etcd  # on {last.name}"

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from typing import Final
 
 from etcdkit.admin.rolling_defrag import defragment as defragment_rolling
@@ -15,7 +16,7 @@ from etcdkit.base.duration import format_nanoseconds
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
 from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.command.member import chosen_endpoints
+from etcdkit.cli.etcdctl.command.advertised import check_reached, choose_targets
 from etcdkit.cli.etcdctl.session import Session
 
 TIMEOUT_NOTE: Final = """\
@@ -37,10 +38,11 @@ def run(session: Session) -> None:
         session.print_error("Use `etcdutl defrag` instead. The --data-dir is going to be decomissioned in v3.6.\n\n")
         defragment(data_dir)
     failures = 0
-    endpoints = chosen_endpoints(session)
+    targets, answers = choose_targets(session), []
     # All failures are logged as those of the first endpoint, because etcdctl uses one client for all.
     session.printer()
-    for endpoint in endpoints:
+    for target in targets:
+        endpoint = target.url
         client = session.member_client(endpoint, named=session.endpoints[0])
         started = time.perf_counter_ns()
         try:
@@ -53,9 +55,13 @@ def run(session: Session) -> None:
             failures += 1
         else:
             print(f"Finished defragmenting etcd member[{endpoint}]{_took_text(session, started)}")
+            if target.member_id:  # Upstream's answer to a defragmentation names no member.
+                with suppress(EtcdError):
+                    answers.append((target, client.maintenance.status().header.member_id))
         client.close()
     if failures:
         raise Exit(ERROR)
+    check_reached(answers)
 
 
 def _took_text(session: Session, started: int, end: str = "") -> str:

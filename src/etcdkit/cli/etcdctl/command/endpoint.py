@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdkit.base.errors import EtcdError, PermissionDenied
-from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus
-from etcdkit.cli.etcdctl.command.member import chosen_endpoints
+from etcdkit.cli.etcdctl.command.advertised import Target, check_reached, choose_targets, describe_absence
 from etcdkit.cli.etcdctl.session import Session
 
 # The health check reads this key linearizably; whether it exists does not matter.
@@ -18,10 +17,16 @@ HEALTH_KEY: Final = b"health"
 _ALARM_NAMES: Final = {1: "NOSPACE", 2: "CORRUPT"}
 
 
+class _Check(NamedTuple):
+    target: Target
+    health: EndpointHealth
+    member_id: int  # of the member that has answered; 0 unless it is healthy
+
+
 def run_health(session: Session) -> None:
-    endpoints = _choose_endpoints(session)
+    targets = choose_targets(session)
     printer = session.printer()
-    found = _check_all(session, endpoints)
+    found = _check_members(session, targets)
     printer.endpoint_health(found)
     printer.flush()
     if not all(health.healthy for health in found):
@@ -29,81 +34,82 @@ def run_health(session: Session) -> None:
 
 
 def run_status(session: Session) -> None:
-    endpoints = _choose_endpoints(session)
+    targets = choose_targets(session)
     printer = session.printer()
-    found = []
+    found, answers = [], []
     failed = False
-    for endpoint in endpoints:
-        client = session.member_client(endpoint, named=session.endpoints[0])
+    for target in targets:
+        client = session.member_client(target.url, named=session.endpoints[0])
         try:
-            found.append(EndpointStatus(endpoint, client.maintenance.status()))
+            status = client.maintenance.status()
         except EtcdError as error:
-            session.print_error(f"Failed to get the status of endpoint {endpoint} ({error})\n")
+            session.print_error(f"Failed to get the status of endpoint {target.url} ({error})\n")
             failed = True
+        else:
+            found.append(EndpointStatus(target.url, status))
+            answers.append((target, status.header.member_id))
         client.close()
     printer.endpoint_status(found)
     printer.flush()
     if failed:
         raise Exit(ERROR)
+    check_reached(answers)
 
 
 def run_hash_kv(session: Session) -> None:
-    endpoints = _choose_endpoints(session)
+    targets = choose_targets(session)
     printer = session.printer()
-    found = []
+    found, answers = [], []
     last_error: EtcdError | None = None
-    for endpoint in endpoints:
-        client = session.member_client(endpoint, named=session.endpoints[0])
+    for target in targets:
+        client = session.member_client(target.url, named=session.endpoints[0])
         try:
-            found.append(EndpointHash(endpoint, client.maintenance.hash_kv(session.flags.integer("rev"))))
+            hashed = client.maintenance.hash_kv(session.flags.integer("rev"))
         except EtcdError as error:
-            session.print_error(f"Failed to get the hash of endpoint {endpoint} ({error})\n")
+            session.print_error(f"Failed to get the hash of endpoint {target.url} ({error})\n")
             last_error = error
+        else:
+            found.append(EndpointHash(target.url, hashed))
+            answers.append((target, hashed.header.member_id))
         client.close()
     printer.endpoint_hash_kv(found)
     printer.flush()
     if last_error is not None:
         raise Exit(ERROR, str(last_error))
+    check_reached(answers)
 
 
-def _choose_endpoints(session: Session) -> list[str]:
-    """With --cluster, warn about each advertised URL at which one member may answer for another."""
-    endpoints = chosen_endpoints(session)
-    if not session.flags.boolean("cluster"):
-        return endpoints
-    from etcdkit.base.urls import is_unspecified  # Most calls do not need this module.
-
-    for url in dict.fromkeys(endpoints):
-        if is_unspecified(url):
-            cause = "leads each client to its own machine"
-        elif endpoints.count(url) > 1:
-            cause = "belongs to several members"
-        else:
-            continue
-        session.print_error(
-            f"Warning: the advertised URL {safe_text(url)} {cause}, so one member may answer for another that is down. "
-            "Use `etcdctl doctor`, or each member's own address in --endpoints without --cluster.\n"
-        )
-    return endpoints
+def _check_members(session: Session, targets: Sequence[Target]) -> list[EndpointHealth]:
+    """Return the health at each URL. It is bad if the member that advertises the URL was reached nowhere."""
+    checks = _check_all(session, targets)
+    reached = {check.member_id for check in checks}
+    if any(describe_absence(check.target, check.member_id, reached) for check in checks):
+        # The given endpoints may be the members' own addresses.
+        reached |= {check.member_id for check in _check_all(session, [Target(url) for url in session.endpoints])}
+    for target, health, member_id in checks:
+        if absence := describe_absence(target, member_id, reached):
+            health.healthy, health.error = False, absence
+    return [check.health for check in checks]
 
 
-def _check_all(session: Session, endpoints: Sequence[str]) -> list[EndpointHealth]:
-    """Check all endpoints at the same time; return the results in the order of arrival."""
-    if len(endpoints) == 1:
-        return [_check(session, endpoints[0])]
+def _check_all(session: Session, targets: Sequence[Target]) -> list[_Check]:
+    """Check all URLs at the same time; return the results in the order of arrival."""
+    if len(targets) == 1:
+        return [_check(session, targets[0])]
     from concurrent.futures import ThreadPoolExecutor, as_completed
 
-    with ThreadPoolExecutor(max_workers=max(len(endpoints), 1)) as pool:
-        return [done.result() for done in as_completed([pool.submit(_check, session, each) for each in endpoints])]
+    with ThreadPoolExecutor(max_workers=max(len(targets), 1)) as pool:
+        return [done.result() for done in as_completed([pool.submit(_check, session, each) for each in targets])]
 
 
-def _check(session: Session, endpoint: str) -> EndpointHealth:
+def _check(session: Session, target: Target) -> _Check:
+    endpoint, member_id = target.url, 0
     try:
         client = session.new_client([endpoint], iso_time=False)
     except Exit as failure:
         if not isinstance(failure.__context__, EtcdError):  # A wrong flag, and no failed login.
             raise
-        return EndpointHealth(endpoint, False, 0, str(failure))
+        return _Check(target, EndpointHealth(endpoint, False, 0, str(failure)), member_id)
     started = time.perf_counter_ns()
     error_text = ""
     try:
@@ -116,12 +122,14 @@ def _check(session: Session, endpoint: str) -> EndpointHealth:
     took = time.perf_counter_ns() - started
     if not error_text:
         try:
-            raised = client.maintenance.alarms().alarms
+            answer = client.maintenance.alarms()
         except EtcdError:
             error_text = "Unable to fetch the alarm list"
         else:
-            if raised:
+            if raised := answer.alarms:
                 names = "".join(f"{_ALARM_NAMES.get(alarm.alarm, 'UNKNOWN')} " for alarm in raised)
                 error_text = f"Active Alarm(s): {names}"
+            else:
+                member_id = answer.header.member_id
     client.close()
-    return EndpointHealth(endpoint, not error_text, took, error_text)
+    return _Check(target, EndpointHealth(endpoint, not error_text, took, error_text), member_id)
