@@ -2,7 +2,8 @@
 
 Rules
   * The file is read only if a context is named: there is no current one.
-  * A table's keys are etcdctl's global flags. Its values are returned as the texts of those flags.
+  * A table's keys are etcdctl's global flags. Its values are returned as the texts of those flags. The only other key
+    is `password-file`, which gives the password.
   * What the caller gives replaces the key, and the keys that belong to it. The connection's variables are ignored.
   * Errors are ValueError. They name the file, the table and the key, but never a value, which may be a secret.
 """
@@ -17,6 +18,7 @@ from typing import Final
 
 from etcdkit.base.duration import parse_nanoseconds
 from etcdkit.base.go_text import GoError
+from etcdkit.base.password_file import read_password
 from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.client.rpc.endpoint import Endpoint
 
@@ -31,9 +33,10 @@ _DURATION: Final = 'a duration such as "5s"'
 _BOOLEAN: Final = "true or false, without quotes"
 _NUMBER: Final = "a number of bytes, without quotes"
 
+PASSWORD_FILE: Final = "password-file"
 KINDS: Final = {
     **dict.fromkeys(("user", "password", "auth-jwt-token", "discovery-srv", "discovery-srv-name", "write-out"), _TEXT),
-    **dict.fromkeys(("cacert", "cert", "key"), _PATH),
+    **dict.fromkeys(("cacert", "cert", "key", PASSWORD_FILE), _PATH),
     **dict.fromkeys(("command-timeout", "dial-timeout", "keepalive-time", "keepalive-timeout"), _DURATION),
     **dict.fromkeys(("insecure-discovery", "insecure-skip-tls-verify", "insecure-transport", "debug", "hex"), _BOOLEAN),
     **dict.fromkeys(("max-recv-bytes", "max-request-bytes"), _NUMBER),
@@ -43,12 +46,12 @@ SECRET_KEYS: Final = ("password", "auth-jwt-token")
 # All other keys are settings of the connection.
 OUTPUT_KEYS: Final = ("debug", "hex", "write-out")
 CONNECTION_VARIABLES: Final = tuple(
-    "ETCDCTL_" + key.upper().replace("-", "_") for key in KINDS if key not in OUTPUT_KEYS
+    "ETCDCTL_" + key.upper().replace("-", "_") for key in KINDS if key not in (*OUTPUT_KEYS, PASSWORD_FILE)
 )
 # The keys that would win over a given setting, or would be combined with it wrongly.
 _REPLACED_BY: Final = {
-    "user": SECRET_KEYS,
-    "password": SECRET_KEYS,
+    "user": (*SECRET_KEYS, PASSWORD_FILE),
+    "password": (*SECRET_KEYS, PASSWORD_FILE),
     "cert": ("key",),
     "cacert": ("insecure-skip-tls-verify",),
     "discovery-srv": ("endpoints",),
@@ -66,13 +69,33 @@ def read_context(
         raise ValueError(f"{file.path}: context {name!r} needs endpoints or discovery-srv")
     if file.exposure:
         warn(file.exposure)
-    ignored = [variable for variable in CONNECTION_VARIABLES if environment.get(variable)]
-    if environment.get("ETCDCTL_CONTEXT", "") not in ("", name):
-        ignored.append("ETCDCTL_CONTEXT")
-    if ignored:
-        warn(f"context {name!r} ignores {', '.join(sorted(ignored))}")
+    if ignored := rival_variables(name, environment):
+        warn(f"context {name!r} ignores {', '.join(ignored)}")
     replaced = {*given, *(key for flag in given for key in _REPLACED_BY.get(flag, ()))}
-    return {key: text for key, text in settings.items() if key not in replaced}
+    settings = {key: text for key, text in settings.items() if key not in replaced}
+    if path := settings.pop(PASSWORD_FILE, ""):
+        settings["password"] = _read_password_file(path, f"{file.path}: context {name!r}: {PASSWORD_FILE}")
+    return settings
+
+
+def rival_variables(name: str, environment: Mapping[str, str]) -> list[str]:
+    """Return the variables that are set, and describe another connection than this context."""
+    rivals = [variable for variable in CONNECTION_VARIABLES if environment.get(variable)]
+    if environment.get("ETCDCTL_CONTEXT", "") not in ("", name):
+        rivals.append("ETCDCTL_CONTEXT")
+    return sorted(rivals)
+
+
+def _read_password_file(path: str, place: str) -> str:
+    try:
+        password = read_password(path).decode()
+    except OSError as error:
+        raise ValueError(f"{place} cannot be read: {(error.strerror or str(error)).lower()}") from None
+    except UnicodeDecodeError:
+        raise ValueError(f"{place} is in an unknown encoding; save it as UTF-8") from None
+    if not password:
+        raise ValueError(f"{place} has an empty first line")
+    return password
 
 
 class ContextFile:
@@ -101,6 +124,8 @@ class ContextFile:
             raise ValueError(f"{self.path}: context {name!r}: {error}") from None
         if "password" not in settings and ":" in settings.get("user", ""):
             settings["user"], _, settings["password"] = settings["user"].partition(":")
+        if "password" in settings and PASSWORD_FILE in settings:
+            raise ValueError(f"{self.path}: context {name!r} has both a password and {PASSWORD_FILE}; keep one")
         if settings.get("insecure-skip-tls-verify") == "true":  # TLS stays on if a flag replaces this key.
             settings["insecure-transport"] = "false"
         return settings

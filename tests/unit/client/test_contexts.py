@@ -47,7 +47,34 @@ def test_the_keys_are_the_global_flags():
     }
     ours = {key: kinds.get(kind, flags.STRING) for key, kind in contexts.KINDS.items()}
 
-    assert ours == {flag.name: flag.kind for flag in GLOBAL_FLAGS}
+    assert ours == {flag.name: flag.kind for flag in GLOBAL_FLAGS} | {"password-file": flags.STRING}
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_the_password_comes_from_a_file(write, encoding):
+    path = write(f'{PROD}user = "app"\npassword-file = "secret"', mode=0o644)
+    (path.parent / "secret").write_bytes("zoë: 1\r\n".encode(encoding))
+
+    assert read() == {"endpoints": "a:1,b:2", "user": "app", "password": "zoë: 1"}
+    assert Client(context="prod").options.password == "zoë: 1".encode()
+
+
+@pytest.mark.parametrize(("content", "text"), [(None, "no such file"), (b"\n", "empty"), (b"zo\xeb", "encoding")])
+def test_a_bad_password_file_matters_only_if_it_is_needed(write, content, text):
+    path = write(f'{PROD}user = "app"\npassword-file = "secret"')
+    if content is not None:
+        (path.parent / "secret").write_bytes(content)
+
+    with pytest.raises(ValueError, match=f"context 'prod': password-file .*{text}"):
+        read()
+    assert "password" not in {*read(given=["user"]), *read(given=["password"])}
+
+
+def test_a_context_has_one_password(write):
+    write(f'{PROD}user = "app:{SECRET}"\npassword-file = "secret"')
+
+    with pytest.raises(ValueError, match="both a password and password-file"):
+        read()
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32"])

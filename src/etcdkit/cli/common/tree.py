@@ -5,7 +5,7 @@ Rules
   * Flags may come before the name. A flag without `=` takes the next word as its value, unless it is known to be
     boolean; this also applies to unknown flags.
   * An unknown first word is an error with suggestions; after a group (`lease bogus`) the group gets it, and prints its
-    help.
+    help. A group that etcd lacks refuses it: no script relies on that success.
 """
 
 from __future__ import annotations
@@ -110,11 +110,12 @@ class Found:
 
 
 class UnknownCommand(Exception):
-    """The first word is not a command; the text is cobra's, including suggestions."""
+    """A word is not a command of its group; the text is cobra's, including suggestions."""
 
-    def __init__(self, text: str, word: str) -> None:
+    def __init__(self, text: str, word: str, group: Command) -> None:
         super().__init__(text)
         self.word = word
+        self.group = group
 
 
 def find(root: Command, global_flags: FlagSet, words: Sequence[str]) -> Found:
@@ -125,8 +126,8 @@ def find(root: Command, global_flags: FlagSet, words: Sequence[str]) -> Found:
     while (at := _first_argument(left, known)) is not None:
         child = path[-1].find_child(left[at]) if left[at] else None
         if child is None:
-            if len(path) == 1:
-                raise UnknownCommand(_unknown_text(root, left[at]), left[at])
+            if len(path) == 1 or path[-1].is_addition:
+                raise UnknownCommand(_unknown_text(path[-1], left[at]), left[at], path[-1])
             break
         path.append(child)
         del left[at]

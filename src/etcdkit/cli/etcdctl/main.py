@@ -23,9 +23,10 @@ from etcdkit.cli.common.session import read_arguments, read_environment
 from etcdkit.cli.common.signals import exit_on_interrupt, exit_on_termination
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
 from etcdkit.cli.etcdctl.session import Session
-from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of, inherited_flags
+from etcdkit.cli.etcdctl.table import CONTEXT, ROOT, ROOT_FLAGS, flags_of, inherited_flags
 
 API_VARIABLE: Final = "ETCDCTL_API"
+NO_CURRENT_CONTEXT: Final = "\nThere is no current context: pass --context=NAME, or export ETCDCTL_CONTEXT=NAME."
 # About the number of objects that the imports of a short command make: a collection would find no garbage among them.
 COLLECTION_THRESHOLD: Final = 20_000
 
@@ -102,7 +103,8 @@ def run(words: list[str]) -> int:
         found = find(ROOT, ROOT_FLAGS, words)
     except UnknownCommand as error:
         print_error(f"Error: {error}\nRun 'etcdctl --help' for usage.\n")
-        raise Exit(ERROR, f"{error}{_api_2_hint(error.word)}") from None
+        hint = NO_CURRENT_CONTEXT if error.group is CONTEXT else _api_2_hint(error.word)
+        raise Exit(ERROR, f"{error}{hint}") from None
     try:
         flags = FlagSet(flags_of(found.path)).parse(found.words)
     except FlagError as error:

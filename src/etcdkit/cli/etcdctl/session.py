@@ -4,11 +4,13 @@ Settings come from the command line, else from ETCDCTL_* variables, else from th
 client is created, after the command has checked its own arguments. If a variable and its flag are both set, the program
 ends, because one of them would silently be ignored. Unknown variables cause a warning.
 
-With a context (see `client.contexts`), its table takes the place of the connection's variables.
+With a context (see `client.contexts`), its table takes the place of the connection's variables. Only --context
+overrides them. Beside ETCDCTL_CONTEXT they are an error: nothing tells which of the two the user meant.
 """
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, MutableMapping, Sequence
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -31,7 +33,6 @@ if TYPE_CHECKING:
 
 VARIABLE_PREFIX: Final = "ETCDCTL_"
 CONTEXT_VARIABLE: Final = "ETCDCTL_CONTEXT"
-SERVER_VARIABLES: Final = (CONTEXT_VARIABLE, "ETCDCTL_DISCOVERY_SRV", "ETCDCTL_ENDPOINTS")
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
 # As in etcd's client: larger requests are refused without being sent.
@@ -96,6 +97,9 @@ class Session(CommandSession):
             from etcdkit.client.contexts import CONNECTION_VARIABLES
 
             ignored = CONNECTION_VARIABLES
+            if not self.flags.is_given("context") and (rivals := self._find_rivals(self.context)):
+                text = f"{CONTEXT_VARIABLE} is set together with {rivals}, so it is unclear which cluster is meant"
+                raise Exit(BAD_ARGS, f"{text}: unset one or the other")
         given = {variable_of(flag.name) for flag in GLOBAL_FLAGS if self.flags.is_given(flag.name)}
         used = set()
         for flag in GLOBAL_FLAGS:
@@ -127,14 +131,16 @@ class Session(CommandSession):
     def warn(self, text: str) -> None:
         self.print_error(f"Warning: {text}\n")
 
-    def warn_of_inherited_servers(self, program: Sequence[str]) -> None:
-        """Say so if the variables that --context overrides could lead a child program to another cluster."""
+    def pass_context_on(self, program: Sequence[str]) -> None:
+        """Let a child program inherit --context as a variable. Refuse if other variables could lead it elsewhere."""
         if not (program and self.flags.is_given("context")):
             return
-        if self.environment.get(CONTEXT_VARIABLE) == self.context:
-            return
-        if names := [name for name in SERVER_VARIABLES if self.environment.get(name)]:
-            self.warn(f"the command inherits {', '.join(names)}, but not --context: it may reach another cluster")
+        context = self.flags.string("context")
+        if rivals := self._find_rivals(context):
+            text = f"the command would inherit {rivals}, and could reach another cluster than --context"
+            raise Exit(BAD_ARGS, f"{text}: unset {rivals}")
+        os.environ[CONTEXT_VARIABLE] = context
+        self.environment = {**self.environment, CONTEXT_VARIABLE: context}
 
     def ask_secrets(self) -> None:
         """Ask now for the password and the key's passphrase, if they are needed. Both are remembered."""
@@ -241,6 +247,11 @@ class Session(CommandSession):
         return self._printer
 
     # ---- helpers
+
+    def _find_rivals(self, context: str) -> str:
+        from etcdkit.client.contexts import rival_variables
+
+        return ", ".join(rival_variables(context, self.environment))
 
     def _apply_context(self, name: str) -> None:
         from etcdkit.client.contexts import read_context

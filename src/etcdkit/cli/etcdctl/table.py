@@ -78,7 +78,7 @@ DEL_FLAGS: Final = (
     CommandFlag("from-key", BOOL, "false", "all keys from the given one on"),
     CommandFlag("prefix", BOOL, "false", "all keys that begin with the given one"),
     CommandFlag("prev-kv", BOOL, "false", "print what was deleted"),
-    CommandFlag("range", BOOL, "false", "delete up to range_end without the pause of etcdctl 3.6 and later"),
+    CommandFlag("range", BOOL, "false", "delete up to range_end without a question or a pause"),
 )
 
 WATCH_FLAGS: Final = (
@@ -99,7 +99,8 @@ Without a value on the command line it is read from standard input:
 $ cat file | put <key>"""
 
 LOCK_DETAILS: Final = """The lock is released when the command ends, and its exit code is passed on. The command gets
-ETCD_LOCK_KEY and ETCD_LOCK_REV, the key and the revision of the lock. After '--' it may have options:
+ETCD_LOCK_KEY and ETCD_LOCK_REV, the key and the revision of the lock. If the lock is lost, the command
+and its children get SIGTERM, then SIGKILL. After '--' it may have options:
 
 $ lock <lockname> -- <exec-command> -x"""
 
@@ -116,8 +117,10 @@ table [NAME] in $XDG_CONFIG_HOME/etcdkit/contexts.toml (default: ~/.config). The
 endpoints = ["10.0.0.1:2379", "10.0.0.2:2379"]
 cacert = "staging-ca.pem"
 user = "app"
+password-file = "staging-password"
 
-Relative paths start at the file. Flags override the context. The connection's ETCDCTL_ variables are ignored."""
+Relative paths start at the file. Flags override the context. --context overrides the connection's ETCDCTL_
+variables; beside ETCDCTL_CONTEXT, they are an error."""
 
 CONTEXT: Final = Command(
     "context",

@@ -25,7 +25,7 @@ def run(session: Session) -> None:
     if not session.words:
         raise Exit(BAD_ARGS, "lock takes a lock name argument and an optional command to execute")
     session.printer()
-    session.warn_of_inherited_servers(session.words[1:])
+    session.pass_context_on(session.words[1:])
     asyncio.run(with_thread_pool(_lock(session, session.arguments[0], session.words[1:])))
 
 

@@ -68,7 +68,7 @@ def _save_into_folder(session: Session) -> None:
     if session.flags.is_given("after-save") and not settings.after_save:
         raise Exit(BAD_ARGS, "empty string is passed to --after-save option")
     session.settle()
-    session.warn_of_inherited_servers(settings.after_save)
+    session.pass_context_on(settings.after_save)
     if not (session.flags.string("discovery-srv") or session.endpoints):
         raise Exit(BAD_ARGS, "no endpoints are given")
     # The first attempt may be hours away, when nobody is at the terminal.

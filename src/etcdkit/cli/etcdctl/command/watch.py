@@ -34,7 +34,7 @@ def run(session: Session) -> None:
         run_interactive(session)
         return
     watch = parse_watch(session.flags, session.environment)
-    session.warn_of_inherited_servers(watch.command)
+    session.pass_context_on(watch.command)
     try:
         for response in session.client().watch(watch.request):
             print_watch(session, response, watch.command)

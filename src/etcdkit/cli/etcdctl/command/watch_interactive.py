@@ -121,7 +121,7 @@ def _parse_line(session: Session, words: list[str]) -> WatchCommand:
     except FlagError as error:
         raise Exit(BAD_ARGS, str(error)) from None
     watch = parse_watch(flags, session.environment)
-    session.warn_of_inherited_servers(watch.command)
+    session.pass_context_on(watch.command)
     return watch
 
 

@@ -123,27 +123,42 @@ def test_skipping_verification_turns_tls_on_as_in_the_python_client(file):
 
 @pytest.mark.parametrize("command", ["lock x true", "watch x -- true", "snapshot save --keep=1 --after-save=true ."])
 @pytest.mark.parametrize(
-    ("flags", "variables", "is_warned"),
+    ("flags", "variables", "is_refused"),
     [
         ("--context=prod", {"CONTEXT": "dns"}, True),
         ("--context=prod", {"ENDPOINTS": "unix:///none/b"}, True),
-        ("--context=prod", {"CONTEXT": "prod", "ENDPOINTS": "unix:///none/b"}, False),
+        ("--context=prod", {"CONTEXT": "prod", "ENDPOINTS": "unix:///none/b"}, True),
+        ("--context=prod", {"CONTEXT": "prod"}, False),
         ("--context=prod", {}, False),
         ("", {"CONTEXT": "prod"}, False),
     ],
 )
-def test_a_child_that_may_reach_another_cluster_is_warned_of(
-    file, monkeypatch, capsys, command, flags, variables, is_warned
-):
+def test_a_child_gets_the_context_or_is_refused(file, monkeypatch, command, flags, variables, is_refused):
     file.write_text('[prod]\nendpoints = "unix:///none/a"\ncacert = "missing.pem"')
     monkeypatch.chdir(file.parent)
-    for name, text in variables.items():
+    for name, text in {"CONTEXT": "", **variables}.items():
         monkeypatch.setenv(f"ETCDCTL_{name}", text)
 
-    with pytest.raises(Exit, match=r"missing\.pem"):
+    with pytest.raises(Exit, match="could reach another cluster" if is_refused else r"missing\.pem"):
         run(f"{flags} {command}".split())
 
-    assert ("but not --context: it may reach another cluster" in capsys.readouterr().err) == is_warned
+    assert is_refused or os.environ["ETCDCTL_CONTEXT"] == "prod"
+
+
+@pytest.mark.parametrize("name", ["ENDPOINTS", "DISCOVERY_SRV", "USER", "CACERT"])
+def test_the_variable_is_refused_beside_those_of_the_connection(name):
+    with pytest.raises(Exit, match=f"ETCDCTL_CONTEXT is set together with ETCDCTL_{name},"):
+        settled("", CONTEXT="prod", **{name: "c:3"})
+
+    assert settled("", CONTEXT="prod", **{name: ""}).endpoints[0] == "unix:///none/a"
+
+
+@pytest.mark.parametrize("word", ["use", "use-context", "set"])
+def test_there_is_no_current_context(word):
+    with pytest.raises(Exit, match="export ETCDCTL_CONTEXT=NAME") as caught:
+        run(["context", word, "prod"])
+
+    assert caught.value.code == 1
 
 
 def test_api_2_refuses_a_context(capfd):
@@ -206,7 +221,7 @@ def test_a_cluster_with_tls_and_a_password(file, tmp_path):
         with Client(context="prod") as client:
             assert client.get("a").text == "1"
             client.cluster.add(["unix://none:1"], learner=True)
-        inherited = typed("ETCDCTL_CONTEXT=prod etcdctl lock x env")
+        inherited = typed("unset ETCDCTL_ENDPOINTS ETCDCTL_USER; etcdctl --context prod lock x env")
         assert "ETCDCTL_CONTEXT=prod\n" in inherited and "hunter2" not in inherited
 
         findings = json.loads(typed("etcdctl --context prod doctor -w json"))["findings"]
