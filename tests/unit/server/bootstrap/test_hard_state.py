@@ -1,11 +1,15 @@
 """What a start and an export conclude from a log whose last hard state is lost."""
 
+from types import SimpleNamespace
+from unittest.mock import Mock
+
 import pytest
 
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.open_server import open_files
 from etcdkit.embed.settings.config import Config
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, HardState
+from etcdkit.server.bootstrap.hard_state import complete_hard_state
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.server.repair.export_data_dir import export_data_dir
@@ -67,6 +71,27 @@ def test_an_export_does_so_for_upstream(tmp_path, terms, expected):
 
     assert read_hard_state(tmp_path / "export") == expected
     assert read_hard_state(tmp_path / "data") == VOTED
+
+
+def complete(terms, commit):
+    """Return the commit index of a start whose log has one change for each term."""
+    entries = [Entry(term, index, ENTRY_CONF_CHANGE) for index, term in enumerate(terms, 1)]
+    log = SimpleNamespace(last_id=lambda: entries[-1], conf_changes=lambda: entries)
+    return complete_hard_state(Mock(), HardState(0, 0, commit), log, 0).commit
+
+
+@pytest.mark.parametrize(
+    ("terms", "stored", "expected"),
+    [
+        ([1, 1], 0, 0),  # more founding entries may follow
+        ([1, 1, 1], 0, 0),
+        ([1, 1, 1], 1, 3),  # the store has applied the first, and the log's commit index was not synced
+        ([1, 1, 1, 2], 0, 3),
+        ([1, 1, 1, 2], 1, 3),
+    ],
+)
+def test_the_founding_entries_are_committed_only_together(terms, stored, expected):
+    assert complete(terms, stored) == expected
 
 
 def test_a_commit_index_never_falls(tmp_path):
