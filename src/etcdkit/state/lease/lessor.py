@@ -86,7 +86,6 @@ class Lessor:
         self._backend = backend
         self._ttl_seconds_min = ttl_seconds_min
         self._are_checkpoints_on = are_checkpoints_on
-        # Changes what apply writes: must be the same on all members, as upstream's feature flag.
         self.are_checkpoints_persisted = are_checkpoints_persisted
         self._checkpoint_interval_seconds = checkpoint_interval_seconds
         self._store: LeasedKeys | None = None
@@ -203,10 +202,14 @@ class Lessor:
         if lease is None:
             raise LeaseNotFound
         lease.remaining_ttl = remaining_ttl
-        if self.are_checkpoints_persisted or behavior_of(read_cluster_version(self._backend)).stores_all_checkpoints:
+        # A reset is always stored: a start reads any checkpoint that was stored under another version or flag.
+        if not remaining_ttl or self._stores_checkpoints():
             self._backend.put(buckets.LEASE, encode_lease_key(lease_id), lease.encode())
         if self._is_primary:
             self._schedule_checkpoint(lease, self._clock())
+
+    def _stores_checkpoints(self) -> bool:
+        return self.are_checkpoints_persisted or behavior_of(read_cluster_version(self._backend)).stores_all_checkpoints
 
     # -- lead
 

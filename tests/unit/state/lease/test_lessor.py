@@ -300,6 +300,20 @@ def test_new_leader_goes_by_the_last_checkpoint(tmp_path: Path, are_persisted: b
     member.close()
 
 
+def test_a_reset_clears_a_checkpoint_that_was_stored_under_another_flag(tmp_path):
+    member = Member(tmp_path / "store", are_checkpoints_on=True, are_checkpoints_persisted=True)
+    member.grant(1, 1000)
+    member.lessor.checkpoint(1, 400)
+    member.lessor.are_checkpoints_persisted = False
+
+    member.lessor.checkpoint(1, 0)
+    member.restart()
+
+    member.lessor.promote(0.0, 0.0)
+    assert member.time_to_live(1, 0.0).TTL == 1000
+    member.close()
+
+
 def test_checkpoint_of_a_lease_that_is_gone(member: Member) -> None:
     request = rpc_pb2.LeaseCheckpointRequest(checkpoints=[rpc_pb2.LeaseCheckpoint(ID=1, remaining_TTL=400)])
     with pytest.raises(LeaseNotFound):
