@@ -16,6 +16,7 @@ from etcdkit.raft.log import RaftLog
 from etcdkit.raft.quorum import VOTE_WON
 from etcdkit.raft.raft import Raft
 from etcdkit.raft.tracker import Tracker
+from etcdkit.server.bootstrap import hard_state
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.consensus.write_queue import WriteQueue
 from etcdkit.server.requests.read_index import ReadQueue
@@ -259,6 +260,11 @@ BUGS: dict[str, Bug] = {
     "a start trusts a torn hard state": Bug(
         patch=Patch(process, "complete_hard_state", lambda wal, stored, entries, term: stored),
         needs=lambda settings: has_ambush(settings, Rare.SECOND_CHANGE_WRITE) and settings.think_seconds >= 1.0,
+    ),
+    "a start takes founding entries for a leader's": Bug(
+        patch=Patch(hard_state, "FOUNDING_TERM", 0),
+        needs=lambda settings: settings.late_founders,
+        fault="of the founding entries",
     ),
     "two membership changes are in flight": Bug(
         patch=Patch(proposals, "_find_refusal", lambda raft, change: ""), needs=changes_members

@@ -22,7 +22,7 @@ RANDOM_SEEDS_MAX = 300
 class Patch:
     owner: Any  # a class or a module
     name: str
-    wrong: Callable[..., Any]
+    wrong: Any  # a function or a constant
 
 
 def has_ambush(settings: Settings, cue: Cue) -> bool:

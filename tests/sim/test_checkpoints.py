@@ -1,22 +1,31 @@
 """A keep-alive promises the whole TTL, also if the log has a checkpoint of the lease and the leader then dies."""
 
-from dataclasses import replace
-
 import pytest
 
 from etcdkit.raft.constants import MSG_APP_RESP
 from etcdkit.server.leases.checkpoints import Checkpoints
-from etcdkit.sim import process
 from etcdkit.sim.requests import OK, AlarmCall, LeaseGrant, LeaseRevoke, Renew
+from etcdkit.sim.settings import MemberFlags
 from etcdkit.state.lease.lessor import CHECKPOINT_INTERVAL_SECONDS
 from tests.sim.scripted import ScriptedRun, script
 
 TTL = 12
 SHORT_INTERVAL_SECONDS = 10.0
+NOT_PERSISTED = MemberFlags(
+    heartbeat_interval_ms=100,
+    election_timeout_ms=1000,
+    pre_vote=True,
+    fast_failover=True,
+    snapshot_count=10_000,
+    snapshot_catchup_entries=1,
+    enable_lease_checkpoint=True,
+    compaction_batch_limit=3,
+)
 
 
-def find_fault(scenario):
-    return ScriptedRun(script(lease_checkpoints=True, pre_vote=True, check_quorum=True)(scenario), 0).find_fault()
+def find_fault(scenario, *flags):
+    play = script(lease_checkpoints=not flags, flags=flags, pre_vote=True, check_quorum=True)(scenario)
+    return ScriptedRun(play, 0).find_fault()
 
 
 def grant(run, *leases):
@@ -108,14 +117,37 @@ def renew_at_a_leader_that_has_forgotten_the_checkpoint(run):
 
 
 def test_a_new_leader_resets_a_checkpoint_that_only_others_know(monkeypatch):
-    right = process._server_settings
-    monkeypatch.setattr(
-        process, "_server_settings", lambda *run: replace(right(*run), enable_lease_checkpoint_persist=False)
-    )
-    assert find_fault(renew_at_a_leader_that_has_forgotten_the_checkpoint) == ""
+    assert find_fault(renew_at_a_leader_that_has_forgotten_the_checkpoint, NOT_PERSISTED) == ""
 
     monkeypatch.setattr(Checkpoints, "on_promotion", lambda self: None)
-    assert "has a checkpoint that would end" in find_fault(renew_at_a_leader_that_has_forgotten_the_checkpoint)
+    fault = find_fault(renew_at_a_leader_that_has_forgotten_the_checkpoint, NOT_PERSISTED)
+    assert "has a checkpoint that would end" in fault
+
+
+def test_a_downgrade_brings_back_no_checkpoint():
+    def restart_each(run, version):
+        for member in run.wait_idle():
+            run.cluster.behave_as[member.member_id] = version
+            run.restart(member)
+            run.wait_idle()
+        run.wait(lambda: all(each.server.membership.version == f"{version}.0" for each in run.cluster.running()))
+
+    def scenario(run):
+        restart_each(run, "3.6")
+        leader, _, _ = run.wait_idle()
+        run.ask(leader, LeaseGrant(1, int(CHECKPOINT_INTERVAL_SECONDS) + 30))
+        run.sleep(CHECKPOINT_INTERVAL_SECONDS - 1)
+        wait_checkpointed(run, leader, 1)
+        run.cluster.ask_member(leader, "downgrade", lambda: leader.server.cluster.downgrades.enable("3.5"))
+        run.wait(lambda: all(each.server.membership.storage_version == "3.5.0" for each in run.cluster.running()))
+        run.ask(leader, Renew(1))
+
+        restart_each(run, "3.5")
+        run.sleep(60)
+
+        assert run.ask(run.cluster.leader(), LeaseRevoke(1)).response[0] != "error"
+
+    assert find_fault(scenario, NOT_PERSISTED) == ""
 
 
 def test_a_lease_without_a_checkpoint_is_renewed_without_the_log():

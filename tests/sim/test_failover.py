@@ -52,8 +52,8 @@ def send_each_kind(run, member):
 def turn_gate_off(monkeypatch, *numbers):
     right = process._server_settings
 
-    def settings(of_run, number, behave_as):
-        return replace(right(of_run, number, behave_as), fast_failover=number not in numbers)
+    def settings(of_run, number, *others):
+        return replace(right(of_run, number, *others), fast_failover=number not in numbers)
 
     monkeypatch.setattr(process, "_server_settings", settings)
 

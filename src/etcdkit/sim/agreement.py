@@ -87,6 +87,10 @@ class SharedHistory:
         """Return the last index that was committed in an earlier term."""
         return bisect_left(self._committed_in, before_term) - 1
 
+    def is_founding(self, index: int) -> bool:
+        """Return whether the founders have written the entry at this index, and no leader."""
+        return index < len(self._committed) and self._committed[index] == 1
+
     def find_leader(self, term: int) -> int:
         return self._leaders.get(term, 0)
 

@@ -45,6 +45,8 @@ LOOK_SECONDS = 0.3
 # During the faults, a learner misses this share of those looks. So its promotion may come too early.
 LATE_LEARNER_SHARE = 0.5
 VISITORS_AT_ONCE = 3
+# The mean delay of a founder that starts late.
+LATE_FOUNDER_SECONDS = 1.0
 
 T = TypeVar("T")
 
@@ -67,6 +69,7 @@ class SimulatedCluster:
         self.trace = trace
         self.cues = Cues(trace)
         self.history = SharedHistory(lambda: schedule.now)
+        self.history.states.are_checkpoints_stored = settings.lease_checkpoints
         self.network = Network(schedule, trace, random.Random(rng.random()), settings, self.find, self.cluster_of)
         self.operations: list[ClientOperation] = []
         self.clients: list[SimulatedClient] = []
@@ -112,11 +115,17 @@ class SimulatedCluster:
     # -- members
 
     def _found(self) -> None:
-        """Create the disks of the first members, with the same committed entries, and start the members."""
+        """Create the disks of the first members, with the same committed entries, and start the members.
+
+        Late founders have the lowest ids, so the first of those entries name only them.
+        """
         members = tuple(
             [Member(id=number, peer_urls=(self._make_url(),)) for number in range(1, self.settings.members + 1)]
         )
-        for member in members:
+        for member in members[: self.settings.late_founders]:
+            self._add_disk(member, _make_joiner_disk(members))
+            self.schedule.call_later(self.rng.expovariate(1 / LATE_FOUNDER_SECONDS), self.start, member.id)
+        for member in members[self.settings.late_founders :]:
             new_cluster = NewCluster(member_id=member.id, cluster_id=CLUSTER_ID, members=members)
             self._add_disk(member, fresh_disk(new_cluster.entries(), new_cluster.hard_state()))
             self.start(member.id)
@@ -337,9 +346,7 @@ class SimulatedCluster:
                 continue
             may_be_late = member.is_learner and self._context.is_chaos
             if not (may_be_late and self.rng.random() < LATE_LEARNER_SHARE):
-                disk = fresh_disk([], HardState())
-                disk.remotes = tuple(members)
-                self._add_disk(member, disk)
+                self._add_disk(member, _make_joiner_disk(members))
                 self.start(member.id)
 
     def _refuse_removed(self) -> None:
@@ -401,6 +408,12 @@ class SimulatedCluster:
     def _on_watch(self, stream: int, response: rpc_pb2.WatchResponse) -> None:
         if stream in self._streams:
             self.schedule.call_later(WATCH_SECONDS, self._streams[stream][1].take, stream, response)
+
+
+def _make_joiner_disk(members: Sequence[Member]) -> Disk:
+    disk = fresh_disk([], HardState())
+    disk.remotes = tuple(members)
+    return disk
 
 
 def _host_of(url: str) -> str:

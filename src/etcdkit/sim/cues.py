@@ -65,11 +65,13 @@ class Rare(StrEnum):
     UNAPPLIED_CHANGE = "a follower ends a turn with a committed change that is not applied"
     ELECTION_BEFORE_CHANGE = "an election is due while such a change is not applied"
     SECOND_CHANGE_WRITE = "a change is written before the commit of the one before"
+    FOUNDING_WRITE = "a late founder writes the founding entries"
     REMOVED_LEADER = "a leader applies its own removal"
     UNSYNCED_REMOVAL = "a removal is applied before its commit is on disk"
 
     RESTART_WITH_CHANGE = "a restart finds a membership change that its store lacks"
     RESTART_WITH_TORN_CHANGES = "a restart finds two changes after the WAL's commit index"
+    RESTART_WITH_TORN_FOUNDING = "a restart finds founding entries without their commit index"
     RESTART_BEFORE_COMMIT = "a restart finds the store ahead of the WAL's commit index"
     RESTART_IN_INSTALL = "a restart finds a snapshot that is not installed"
     RESTART_WITH_TORN_RECORD = "a restart finds a torn record"

@@ -116,7 +116,8 @@ class SimulatedProcess:
         context, settings = self._context, self._context.settings
         recovered = self._recover()
         behave_as = context.behave_as.get(self.member_id, context.behave_as.get(0, AUTO))
-        own = settle_version(_server_settings(settings, self.number, behave_as), recovered, self.backend)
+        given = _server_settings(settings, self.number, behave_as, self._rng)
+        own = settle_version(given, recovered, self.backend)
         settle_voters(recovered, self.backend, own.behavior)
         context.announced[self.member_id] = own.behavior.version
         environment = Environment(
@@ -208,8 +209,9 @@ class SimulatedProcess:
             give(Rare.RESTART_IN_INSTALL)
         if applied > log.hard_state.commit:
             give(Rare.RESTART_BEFORE_COMMIT)
-        if sum(change.index > max(applied, log.hard_state.commit) for change in log.entries.conf_changes()) > 1:
-            give(Rare.RESTART_WITH_TORN_CHANGES)
+        torn = [change for change in log.entries.conf_changes() if change.index > max(applied, log.hard_state.commit)]
+        if len(torn) > 1:
+            give(Rare.RESTART_WITH_TORN_CHANGES if torn[-1].term > 1 else Rare.RESTART_WITH_TORN_FOUNDING)
 
     def _connect(self, receiver: Receiver) -> Any:
         self.peers = VirtualPeers(
@@ -428,7 +430,7 @@ class ImpatientSettings(ServerSettings):
         return 2.0
 
 
-def _server_settings(settings: Settings, number: int, behave_as: str) -> ServerSettings:
+def _server_settings(settings: Settings, number: int, behave_as: str, rng: random.Random) -> ServerSettings:
     """Return the shipped settings, with limits so low that a short run reaches them."""
     common = (ImpatientSettings if settings.has_short_timeouts else ServerSettings)(
         name=f"m{number}",
@@ -449,5 +451,5 @@ def _server_settings(settings: Settings, number: int, behave_as: str) -> ServerS
         compact_hash_check_time_seconds=2.0,
         corrupt_check_time_seconds=3.0 if settings.corruption_checks else 0.0,
     )
-    flags = settings.find_flags(number)
+    flags = settings.choose_flags(number, rng)
     return common if flags is None else replace(common, **asdict(flags))

@@ -89,6 +89,7 @@ class MemberFlags:
     snapshot_catchup_entries: int
     enable_lease_checkpoint: bool
     compaction_batch_limit: int
+    enable_lease_checkpoint_persist: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -136,10 +137,12 @@ class Settings:
     has_quick_elections: bool = False  # if the leader is cut off, another member stands for election at once
     has_short_timeouts: bool = False  # of requests; few faults last as long as the shipped ones
     poses_as_upstream: bool = False  # to each other, the members look like Go's etcd: they take no batches of leases
-    lease_checkpoints: bool = False
+    lease_checkpoints: bool = False  # all members make and store them; otherwise `flags` decide
     checkpoint_seconds: float = 0.0  # 0: the shipped interval
     corruption_checks: bool = False
     flags: tuple[MemberFlags, ...] = ()  # the members take turns at them; they override the values above
+    has_changing_flags: bool = False  # each start draws one of `flags`
+    late_founders: int = 0  # so many start later, with an empty log, as with --initial-cluster-state=existing
     ambushes: tuple[Ambush, ...] = ()
     rare_troubles: tuple[str, ...] = ()  # for members that reach a rare state
     held_partition_share: float = 0.0  # of partitions that last until both sides have acted
@@ -159,8 +162,10 @@ class Settings:
     has_late_volumes: bool = False  # disks are absent for a while, instead of wiped
     second_cluster: str = ""  # FOUNDED_AGAIN or NEIGHBOUR; see second_cluster.py
 
-    def find_flags(self, number: int) -> MemberFlags | None:
-        return self.flags[number % len(self.flags)] if self.flags else None
+    def choose_flags(self, number: int, rng: random.Random) -> MemberFlags | None:
+        if not self.flags:
+            return None
+        return rng.choice(self.flags) if self.has_changing_flags else self.flags[number % len(self.flags)]
 
     @property
     def election_seconds(self) -> list[float]:
@@ -298,8 +303,6 @@ def with_versions(settings: Settings, rng: random.Random) -> Settings:
         settings,
         founding_versions=tuple([rng.choice(names) for _ in range(settings.members)]),
         trouble_seconds=3 * settings.trouble_seconds,
-        # 3.6 stores all checkpoints. After a downgrade, 3.5 stores their resets only if they are persisted.
-        flags=tuple([replace(each, enable_lease_checkpoint=settings.lease_checkpoints) for each in settings.flags]),
         ambushes=tuple([replace(each, rest_seconds=3 * each.rest_seconds) for each in settings.ambushes]),
         chaos_seconds=3 * settings.chaos_seconds,
         think_seconds=max(0.3, settings.think_seconds),

@@ -76,7 +76,18 @@ def vary(settings: Settings, rng: random.Random) -> Settings:
         # Faults mask each other, and long replays leave little time for the rest.
         fewer = tuple([trouble for trouble in settings.troubles if rng.random() < 0.5])
         settings = focus(replace(settings, troubles=fewer, replay_seconds=min(1.0, settings.replay_seconds)), rng)
-    return replace(settings, flags=_choose_flags(settings, rng))
+    settings = replace(settings, flags=_choose_flags(settings, rng), has_changing_flags=rng.random() < 0.5)
+    return _with_late_founders(settings, rng) if settings.members > 1 and rng.random() < 0.15 else settings
+
+
+def _with_late_founders(settings: Settings, rng: random.Random) -> Settings:
+    """A minority gets the founding entries from the leader. With the shipped limit, these fit into one message."""
+    return replace(
+        settings,
+        late_founders=rng.randint(1, settings.members // 2),
+        entries_per_message_bytes=1 << 20,
+        ambushes=(*settings.ambushes, Ambush(Rare.FOUNDING_WRITE, (TORN_WRITE,), 0.1)),
+    )
 
 
 def _choose_ambush(rng: random.Random, cue: Cue, likely: tuple[str, ...] = ()) -> Ambush:
@@ -202,7 +213,10 @@ def _focus_on_store(settings: Settings, rng: random.Random) -> Settings:
 
 
 def _choose_flags(settings: Settings, rng: random.Random) -> tuple[MemberFlags, ...]:
-    """Half of the runs have the same flags on all members. Lease checkpoints are always on for all, or for none."""
+    """Half of the runs have the same flags on all members.
+
+    The gate LeaseCheckpoint is always on for all, or for none: the guarantees assume that.
+    """
     heartbeat_ms, election_ms = rng.choice(TIMINGS_MS)
     common = MemberFlags(
         heartbeat_interval_ms=heartbeat_ms,
@@ -211,7 +225,8 @@ def _choose_flags(settings: Settings, rng: random.Random) -> tuple[MemberFlags, 
         fast_failover=rng.random() < 0.9,
         snapshot_count=settings.snapshot_count,
         snapshot_catchup_entries=settings.catchup_entries,
-        enable_lease_checkpoint=settings.lease_checkpoints or rng.random() < 0.5,  # then they are not persisted
+        enable_lease_checkpoint=settings.lease_checkpoints or rng.random() < 0.5,
+        enable_lease_checkpoint_persist=settings.lease_checkpoints,
         compaction_batch_limit=3,
     )
     if rng.random() < 0.5:
@@ -230,4 +245,7 @@ def _vary_flags(common: MemberFlags, rng: random.Random) -> MemberFlags:
         snapshot_count=rng.choice((common.snapshot_count, rng.choice(SNAPSHOT_COUNTS))),
         snapshot_catchup_entries=rng.choice((common.snapshot_catchup_entries, rng.choice(CATCHUP_ENTRIES))),
         compaction_batch_limit=rng.choice((1, 3, 1000)),
+        enable_lease_checkpoint_persist=(
+            common.enable_lease_checkpoint_persist or (common.enable_lease_checkpoint and rng.random() < 0.5)
+        ),
     )

@@ -9,7 +9,7 @@ Rules
   * A leader refuses a keep-alive only if it was deposed, was slow, or may have failed to reset a checkpoint.
   * No request goes on waiting for a deposed leader. With fast failover, each goes to the next leader at once.
   * Each TTL that a client gets comes from a renewal after its request, and each "not found" from a round after it.
-  * No deadline and no checkpoint ends before a promise.
+  * No deadline and no checkpoint ends before a promise. A restart finds no checkpoint that was reset.
   * Expiries and checkpoints enter the log only in the term that has decided them.
 """
 
@@ -29,9 +29,11 @@ from etcdkit.sim.rules.expiry import TOLERANCE_SECONDS, ExpiryRules, LeaseClockR
 from etcdkit.sim.rules.member import ObservedMember
 from etcdkit.sim.rules.promises import BackedRenewal
 from etcdkit.sim.rules.reads import ReadRules
+from etcdkit.state.lease.lease import decode_lease, encode_lease_key
 from etcdkit.state.lease.lessor import NotPrimary
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
+from etcdkit.storage.schema import buckets
 
 
 class LeaseRules:
@@ -48,6 +50,8 @@ class LeaseRules:
         lessor = self._lessor = member.server.state.lessor
         self._promote, self._renew, self._take_expired = lessor.promote, lessor.renew, lessor.expired
         vars(lessor).update(promote=self._on_promote, renew=self._on_renew, expired=self._on_expired)
+        self._checkpoint = lessor.checkpoint
+        vars(lessor).update(checkpoint=self._on_checkpoint)
         primary = member.server.leases.primary
         self._keep_alive, self._renewed_in_event = primary.renew, 0
         vars(primary).update(renew=self._on_keep_alive)
@@ -86,6 +90,13 @@ class LeaseRules:
         if late_seconds:
             member.give(Rare.LATE_RENEWAL)
         return ttl
+
+    def _on_checkpoint(self, lease_id: int, remaining_ttl: int) -> None:
+        self._checkpoint(lease_id, remaining_ttl)
+        stored = self._member.server.backend.get(buckets.LEASE, encode_lease_key(lease_id))
+        assert stored is not None
+        if not remaining_ttl and decode_lease(stored).remaining_ttl:
+            self._member.fail(f"resets the checkpoint of lease {lease_id}, and keeps it in its store")
 
     async def _on_keep_alive(self, lease_id: int) -> int:
         """Its caller would try again, and so hide the refusal, unless all links are slow."""

@@ -58,6 +58,9 @@ class ObservedMember:
 
     def check_one_change(self) -> None:
         """Check what keeps its voters within one change of those of its log, once it has applied what is committed."""
-        committed = self.raft.log.committed
-        if len(changes := self.list_changes(committed)) > 1:
+        log, is_founding = self.raft.log, self.context.history.is_founding
+        committed, changes = log.committed, self.list_changes(log.committed)
+        if committed >= log.first_index() and is_founding(committed + 1):
+            self.fail(f"has committed only {committed} of the founding entries")
+        if len(changes) > 1 and log.term(changes[-1]) > 1:  # without the founding entries it is no voter
             self.fail(f"has membership changes at {changes}, and has committed only {committed}")

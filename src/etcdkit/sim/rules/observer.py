@@ -169,6 +169,8 @@ class MemberObserver:
         member.give(MemberAction.CHANGE_APPEND if changes else MemberAction.APPEND)
         if changes and self._history.configurations.has_change(member.durable.commit, changes[-1] - 1):
             member.give(Rare.SECOND_CHANGE_WRITE)
+        if entries[0].term == 1:
+            member.give(Rare.FOUNDING_WRITE)
 
     def before_change(self) -> None:
         self.look()

@@ -17,7 +17,8 @@ from etcdkit.state.apply.state_machine import StateMachine
 class StateSummary(NamedTuple):
     revision: int
     compact_revision: int
-    leases: dict[int, tuple[int, int, list[bytes]]]  # TTL, stored checkpoint and keys, by id
+    leases: dict[int, tuple[int, list[bytes]]]  # TTL and keys, by id
+    checkpoints: dict[int, int]  # by the id of the lease
     is_full: bool
     is_auth_enabled: bool
     auth_revision: int
@@ -29,14 +30,8 @@ def summarize(state: StateMachine) -> StateSummary:
     return StateSummary(
         state.store.current_revision,
         max(0, state.store.compact_revision),
-        {
-            lease.lease_id: (
-                lease.ttl,
-                lease.remaining_ttl if lessor.are_checkpoints_persisted else 0,
-                sorted(lease.keys),
-            )
-            for lease in lessor
-        },
+        {lease.lease_id: (lease.ttl, sorted(lease.keys)) for lease in lessor},
+        {lease.lease_id: lease.remaining_ttl for lease in lessor},
         state.alarms.is_raised(NOSPACE),
         auth.is_enabled,
         auth.revision,
@@ -48,6 +43,7 @@ class StateSummaries:
     """Those of one cluster."""
 
     def __init__(self) -> None:
+        self.are_checkpoints_stored = False  # by all members, always; otherwise a restart may forget them
         self._by_index: dict[int, StateSummary] = {}
         self._reads: list[tuple[int, int, Response]] = []  # member, revision, all keys
 
@@ -65,6 +61,8 @@ class StateSummaries:
         ]
 
     def check(self, member: int, index: int, summary: StateSummary) -> None:
+        if not self.are_checkpoints_stored:
+            summary = summary._replace(checkpoints={})
         known = self._by_index.setdefault(index, summary)
         if known != summary:
             raise InvariantError(f"{member} has {summary} at index {index}, others {known}")
