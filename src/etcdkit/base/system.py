@@ -52,6 +52,8 @@ _TCP_USER_TIMEOUT: Final = 18
 _TCP_NOTSENT_LOWAT: Final = 25 if IS_LINUX else getattr(socket, "TCP_NOTSENT_LOWAT", None)
 # Linux cuts a longer hint down to the disk's read-ahead, which has this default.
 _PREFETCH_BYTES_MAX: Final = 128 * 1024
+# Here a file lease sees every reader. On overlayfs, FUSE or NFS, a reader can use the layer below, or another host.
+_FILE_SYSTEMS_WITHOUT_LAYERS: Final = (b"ext2", b"ext3", b"ext4", b"xfs", b"btrfs", b"tmpfs")
 
 
 # -- files
@@ -131,7 +133,7 @@ def is_last_use(fd: int) -> bool:
     if not IS_LINUX:
         return False
     try:
-        if os.fstat(fd).st_nlink:
+        if os.fstat(fd).st_nlink or _find_file_system(fd) not in _FILE_SYSTEMS_WITHOUT_LAYERS:
             return False
         # An open during the lease sends a signal, and the default one would end the process.
         fcntl.fcntl(fd, _F_SETSIG, signal.SIGURG)
@@ -140,6 +142,14 @@ def is_last_use(fd: int) -> bool:
     except OSError:
         return False
     return True
+
+
+def _find_file_system(fd: int) -> bytes | None:
+    """Return the type of the mount through which a file was opened. Raise OSError."""
+    with open(f"/proc/self/fdinfo/{fd}", "rb") as info:
+        mount_ids = [line.split()[1] for line in info if line.startswith(b"mnt_id:")]
+    with open("/proc/self/mountinfo", "rb") as mounts:
+        return next((line.partition(b" - ")[2].split()[0] for line in mounts if line.split()[0] in mount_ids), None)
 
 
 def enlarge_pipe(fd: int, size_bytes: int) -> None:

@@ -133,6 +133,24 @@ def test_a_purged_file_stays_whole_for_its_readers_and_its_other_names(tmp_path)
     assert (tmp_path / "backup").read_bytes() == (tmp_path / "target").read_bytes() == content
 
 
+@pytest.mark.needs("namespaces")
+def test_a_purged_file_stays_whole_for_a_reader_below_an_overlay(tmp_path):
+    for name in ("lower", "upper", "work", "merged"):
+        (tmp_path / name).mkdir()
+    content = os.urandom(2 * files.FREED_BYTES_MAX)
+    (tmp_path / "upper/0.wal").write_bytes(content)
+    mount = "mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work overlay merged || exit 77"
+    purge = "from etcdkit.storage.wal import files; assert files.purge_files('merged', '.wal', 0) == ['0.wal']"
+    command = ["unshare", "--map-root-user", "--mount", "sh", "-c", f'{mount}; "$0" -c "$1"', sys.executable, purge]
+
+    with (tmp_path / "upper/0.wal").open("rb") as reader:
+        code = subprocess.run(command, cwd=tmp_path, check=False).returncode
+        if code == 77:
+            pytest.skip("this machine cannot mount an overlay here")
+
+        assert (code, len(reader.read())) == (0, len(content))
+
+
 def test_to_begin_to_write_may_be_impossible_but_does_not_fail_in_silence(tmp_path: Path) -> None:
     reading, writing = os.pipe()
     try:
