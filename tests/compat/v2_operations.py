@@ -9,6 +9,7 @@ from urllib.parse import quote, urlencode
 from tests.compat.v2_http import Call
 
 NAMES: Final = ("a", "b", "c", "_d", "é x", "a+b", "%", "(d)")
+TRUE: Final = ("true", "1", "T")
 BOOLEANS: Final = ("true", "true", "true", "false", "1", "T", "", "yes")
 INDEXES: Final = ("0", "", "-1", "+1", "x", "18446744073709551615", "18446744073709551616", "007")
 VALUES: Final = ("x", "y", "", "<&>", "\u20ac", "a b+c", '"\\\n\x01\u2028', "x" * 3000)
@@ -79,5 +80,9 @@ def _random_form(rng: random.Random, method: str, index: int, *, has_ttl: bool) 
     if method != "GET":
         maybe(0.02, "wait", *BOOLEANS)
     maybe(0.02, "waitIndex", *INDEXES)
+    fields = dict(form)
+    if method == "PUT" and not fields.get("value") and fields.get("refresh") not in TRUE:
+        # This could be an `updatedir`, which 3.4 applies and 3.5 refuses.
+        form = [(name, value) for name, value in form if name != "prevExist" or value not in TRUE]
     rng.shuffle(form)
     return form

@@ -308,7 +308,7 @@ class Server:
             v2store=self.state.v2store,
             get_term=lambda: self.state.applier.term,
             wall_ns=environment.wall_ns,
-            may_update_directories=lambda: len(self.membership.get_members()) == 1,
+            may_refresh_directories=lambda: len(self.membership.get_members()) == 1,
             newer=self.peers.newer,
             agreement=V2Agreement(
                 self.membership,

@@ -12,7 +12,7 @@ that thread, too: to remove a WAL segment takes tens of milliseconds, and no wri
 
 An upgrade or a downgrade of the cluster is followed by a snapshot: after a downgrade, Go's etcd stops if it replays the
 higher version. The log in memory is cut, too: a new member stops if it is sent that version, and Go's 3.6 if it is sent
-a v2 request.
+a v2 request. The refresh of a v2 directory cuts the log in memory, too (see `state.v2store.requests`).
 
 Upstream: EtcdServer.snapshot, storage.SaveSnap.
 """
@@ -117,6 +117,9 @@ class SnapshotCreator:
             self.is_wanted = True
             self._cut_index = applied_index
             membership.has_changed_version = False
+        if self._v2store.has_updated_directory:
+            self._v2store.has_updated_directory = False
+            self._log_compactor.cut(applied_index, applied_index, conf_state)
         self.consider(applied_index, conf_state)
         self.poll()
         self._log_compactor.poll(applied_index, conf_state)

@@ -7,8 +7,9 @@
 A PUT below /0/members or to /0/version changes the cluster membership. The applier handles that, not this module.
 
 An update of a directory gives it a new time to live. Members of 3.4 do that, members of 3.5 fail, and all members of a
-cluster must do the same. The proposer knows the members' versions. It sets `time_ns`, which no member reads in a PUT:
-if it is not 0, the update is executed.
+cluster must do the same. So it fails here, too, unless the proposer has set `time_ns`, which no member reads in a PUT.
+Only a member without peers sets it, and only for a refresh, on which PyTorch's rendezvous relies. It then cuts its log,
+so that a member that joins later gets a snapshot instead of this entry.
 
 Upstream: server/etcdserver/apply_v2.go.
 """
@@ -181,7 +182,10 @@ def _apply_put(store: V2Store, request: RequestV2) -> V2Event:
         )
     if request.prev_exist:
         may_be_dir = bool(request.time_ns) or _is_older_cluster(store)
-        return store.update(path, value, expire_ns=expire_ns, is_refresh=is_refresh, may_be_dir=may_be_dir)
+        event = store.update(path, value, expire_ns=expire_ns, is_refresh=is_refresh, may_be_dir=may_be_dir)
+        if request.time_ns and event.node.is_dir:
+            store.has_updated_directory = True
+        return event
     return store.set(path, value, is_dir=request.is_dir, expire_ns=expire_ns, is_refresh=is_refresh)
 
 

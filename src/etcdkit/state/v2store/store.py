@@ -78,6 +78,7 @@ class V2Store:
         self.history = EventHistory()
         self.watchers = WatcherHub()
         self.has_had_keys = False  # a v2 client has written a key since the cluster last had no v2 API
+        self.has_updated_directory = False  # the log has an entry that upstream 3.5 would refuse; see `requests`
         self.newer_ids: frozenset[int] = frozenset()  # members that last started as 3.6 or later, in a cluster of 3.5
         self.size_bytes = 0  # of all nodes except the namespaces; see Node.size
         self.root = Node("/", 0, children={})
