@@ -39,6 +39,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.traffic import build_traffic
 from etcdkit.pb.rpc_table import RPC_BY_NAME, UNARY
 from etcdkit.server.consensus.loop import RaftLoop
+from etcdkit.server.requests.txn_precheck import TxnPrecheck
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
@@ -104,12 +105,22 @@ def _make_slow_calls(server: Server, config: Config) -> SlowCalls:
     return SlowCalls(server.log, slow_seconds=seconds, call_later=server.environment.loop.call_later)
 
 
+def make_txn_precheck(server: Server) -> TxnPrecheck:
+    return TxnPrecheck(
+        server.store,
+        server.state.applier.permissions,
+        wait_caught_up=server.reads.wait_linearizable,
+        may_run_upstream=server.peers.may_run_upstream,
+    )
+
+
 def _make_kv(server: Server, config: Config, dispatcher: Dispatcher, header: HeaderEncoder) -> KvApi:
     return KvApi(
         server.reads,
         dispatcher,
         header,
         server.upkeep.compactions,
+        make_txn_precheck(server),
         txn_ops_max=config.max_txn_ops,
         checks_sort_order=config.behavior.checks_sort_order,
     )

@@ -16,12 +16,13 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, known_bytes, refuse
 from etcdkit.api.v3.header import HeaderEncoder
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import Canceled, EtcdError
 from etcdkit.base.tasks import run_in_turns
 from etcdkit.base.varint import decode_varint
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_table import PAGE_BYTES_FIELD
 from etcdkit.server.requests.reads import Reads
+from etcdkit.server.requests.txn_precheck import TxnPrecheck
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.state.mvcc.answer import Steps
 from etcdkit.state.mvcc.txn import is_txn_readonly, is_txn_serializable
@@ -62,6 +63,7 @@ class KvApi:
         dispatcher: Dispatcher,
         header: HeaderEncoder,
         compactions: CompactionRunner,
+        precheck: TxnPrecheck,
         *,
         txn_ops_max: int,
         checks_sort_order: bool = False,
@@ -70,6 +72,7 @@ class KvApi:
         self._dispatcher = dispatcher
         self._header = header
         self._compactions = compactions
+        self._precheck = precheck
         self._txn_ops_max = txn_ops_max
         self._checks_sort_order = checks_sort_order
         self._long_check = asyncio.Lock()  # one at a time: parsed, a request may take a hundred times its size
@@ -109,24 +112,43 @@ class KvApi:
                 serializable = is_txn_serializable(plan)
                 self._reads.submit_readonly_txn(call_id, plan, serializable=serializable, auth_info=auth_info_of(call))
             elif plan.is_flat:
-                self._dispatcher.propose(call, kinds.TXN, plan, known_bytes(request))
+                is_in_doubt = self._precheck.is_flat_in_doubt(plan, auth_info_of(call))
+                self._propose_txn(call, plan, known_bytes(request), is_in_doubt)
             else:
                 self._propose_nested(call, plan)
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
 
     def _propose_nested(self, call: Call, plan: TxnPlan) -> None:
-        steps = _check_and_encode_steps(plan, self._txn_ops_max, self._checks_sort_order)
+        steps = self._nested_steps(call, plan)
         try:
             next(steps)
-        except StopIteration as stop:  # it has ended in its first slice
-            self._dispatcher.propose(call, kinds.TXN, plan, stop.value)
-        else:
-            self._dispatcher.start(call, self._propose_checked(call, plan, steps))
+        except StopIteration:  # it has ended in its first slice
+            return
+        self._dispatcher.start(call, self._run_long_check(steps))
 
-    async def _propose_checked(self, call: Call, plan: TxnPlan, steps: Steps[bytes]) -> None:
+    def _nested_steps(self, call: Call, plan: TxnPlan) -> Steps[None]:
+        yield from check_nested_steps(plan, self._txn_ops_max, self._checks_sort_order)
+        body = yield from encode_steps(plan)
+        is_in_doubt = yield from self._precheck.doubt_steps(plan, auth_info_of(call))
+        self._propose_txn(call, plan, body, is_in_doubt)
+
+    async def _run_long_check(self, steps: Steps[None]) -> None:
         async with self._long_check:
-            body = await run_in_turns(steps)
+            await run_in_turns(steps)
+
+    def _propose_txn(self, call: Call, plan: TxnPlan, body: bytes, is_in_doubt: bool) -> None:
+        if is_in_doubt:
+            self._dispatcher.start(call, self._precheck_and_propose(call, plan, body))
+        else:
+            self._dispatcher.propose(call, kinds.TXN, plan, body)
+
+    async def _precheck_and_propose(self, call: Call, plan: TxnPlan, body: bytes) -> None:
+        await self._precheck.wait_caught_up()
+        self._dispatcher.recheck(call)
+        await run_in_turns(self._precheck.check_steps(plan, auth_info_of(call)))
+        if call.closed:  # a write that its client has given up must not follow that client's later writes
+            raise Canceled
         self._dispatcher.propose(call, kinds.TXN, plan, body)
 
     async def _compact_physically(self, call: Call, request: rpc_pb2.CompactionRequest) -> bytes:
@@ -167,11 +189,6 @@ def is_canonical_put(body: bytes) -> bool:
             return False
         previous_tag = tag
     return True
-
-
-def _check_and_encode_steps(plan: TxnPlan, ops_max: int, checks_order: bool) -> Steps[bytes]:
-    yield from check_nested_steps(plan, ops_max, checks_order)
-    return (yield from encode_steps(plan))
 
 
 def _page_bytes_of(call: Call) -> int:

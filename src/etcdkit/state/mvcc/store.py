@@ -153,6 +153,10 @@ class Store:
             lambda: txn.txn_steps(self.open_view(slice_kvs or self.slice_kvs), plan, is_awaited)
         )
 
+    def check_txn_steps(self, plan: TxnPlan) -> Steps[None]:
+        """Raise EtcdError if a writing transaction would fail now. Write nothing."""
+        return self._keyspace.hold_steps(lambda: txn.check_steps(self._begin_write(0), plan))
+
     def _write_now(self) -> WriteTxn:
         self._writer.revision = self._keyspace.current_revision
         return self._writer

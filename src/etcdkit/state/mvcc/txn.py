@@ -113,6 +113,12 @@ def txn_steps(view: ReadView, plan: TxnPlan, is_awaited: bool) -> Steps[Answer]:
     return _end(view, ops, levels[0])
 
 
+def check_steps(view: WriteTxn, plan: TxnPlan) -> Steps[None]:
+    """Raise EtcdError if a transaction would fail now. Write nothing."""
+    chosen = yield from _choose_steps(view, plan)
+    _check(view, chosen)
+
+
 def _choose_steps(view: ReadView, root: TxnPlan) -> Steps[list[Op]]:
     """Return the operations that follow from all compares, between the marks of the outermost transaction."""
     outcomes: dict[bytes, bool] = {}  # of ranges: equal ones are walked once

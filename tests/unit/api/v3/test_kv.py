@@ -11,6 +11,7 @@ import pytest
 from google.protobuf.message import Message
 
 from etcdkit.api.v3.kv import KvApi
+from etcdkit.embed.grpc_methods import make_txn_precheck
 from etcdkit.pb.rpc_pb2 import (
     CompactionRequest,
     CompactionResponse,
@@ -201,7 +202,14 @@ def test_a_wide_nested_transaction_is_checked_in_later_turns(tmp_path):
         wide = [RequestOp(request_txn=level.SerializeToString()) for level in levels]
         async with open_api(tmp_path) as api:
             server = api.server
-            kv = KvApi(server.reads, api.dispatcher, api.header, server.upkeep.compactions, txn_ops_max=128)
+            kv = KvApi(
+                server.reads,
+                api.dispatcher,
+                api.header,
+                server.upkeep.compactions,
+                make_txn_precheck(server),
+                txn_ops_max=128,
+            )
             refused = UnaryCall(TxnRequest(success=[*wide, put_op(b"2499")]).SerializeToString())
             kv.txn(refused)
             assert not refused.is_answered

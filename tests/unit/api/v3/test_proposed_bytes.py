@@ -10,6 +10,7 @@ from google.protobuf.message import DecodeError
 from etcdkit.api.v3.dispatch import known_bytes
 from etcdkit.api.v3.kv import KvApi, is_canonical_put
 from etcdkit.base.errors import EtcdError
+from etcdkit.embed.grpc_methods import make_txn_precheck
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.repair.log_replay import puts_of
 from etcdkit.state.mvcc.answer import SLICE_KVS, run_steps
@@ -37,7 +38,14 @@ def test_the_log_has_the_canonical_encoding_of_each_request(tmp_path):
     async def scenario():
         async with open_api(tmp_path) as api:
             server, expected = api.server, {}
-            kv = KvApi(server.reads, api.dispatcher, api.header, server.upkeep.compactions, txn_ops_max=128)
+            kv = KvApi(
+                server.reads,
+                api.dispatcher,
+                api.header,
+                server.upkeep.compactions,
+                make_txn_precheck(server),
+                txn_ops_max=128,
+            )
             methods = {
                 b"Put": (kinds.PUT, pb.PutRequest, kv.put),
                 b"DeleteRange": (kinds.DELETE_RANGE, pb.DeleteRangeRequest, kv.delete_range),

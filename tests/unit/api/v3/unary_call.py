@@ -15,6 +15,7 @@ from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.kv import KvApi
 from etcdkit.api.v3.lease import LeaseApi
 from etcdkit.api.v3.maintenance import MaintenanceApi
+from etcdkit.embed.grpc_methods import make_txn_precheck
 from etcdkit.server.server import Server
 from tests.unit.embed.running_server import running_server
 from tests.unit.event_loop import until
@@ -84,7 +85,14 @@ class Api:
             get_revision=lambda: server.store.current_revision,
         )
         self.dispatcher = dispatcher
-        self.kv = KvApi(server.reads, self.dispatcher, self.header, server.upkeep.compactions, txn_ops_max=4)
+        self.kv = KvApi(
+            server.reads,
+            self.dispatcher,
+            self.header,
+            server.upkeep.compactions,
+            make_txn_precheck(server),
+            txn_ops_max=4,
+        )
         self.lease = LeaseApi(
             self.dispatcher,
             self.header,
