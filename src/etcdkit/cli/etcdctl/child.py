@@ -25,6 +25,10 @@ class ChildError(Exit):
 
 def run_child(command: Sequence[str], environment: Mapping[str, str]) -> None:
     """Run the command until it ends. Raise ChildError."""
+    check_exit_code(start_child(command, environment).wait())
+
+
+def start_child(command: Sequence[str], environment: Mapping[str, str]) -> subprocess.Popen[bytes]:
     command = [to_system_text(to_bytes(word)) for word in command]
     variables = {name: to_system_text(to_bytes(value)) for name, value in environment.items()}
     program = command[0]
@@ -33,11 +37,12 @@ def run_child(command: Sequence[str], environment: Mapping[str, str]) -> None:
     if path is None:
         raise ChildError(ERROR, f"exec: {quote_text(program)}: executable file not found in $PATH")
     try:
-        code = subprocess.run(
-            command, executable=path, env=variables, stdin=subprocess.DEVNULL, close_fds=CLOSE_FDS, check=False
-        ).returncode
+        return subprocess.Popen(command, executable=path, env=variables, stdin=subprocess.DEVNULL, close_fds=CLOSE_FDS)
     except OSError as error:
         raise ChildError(ERROR, f"fork/exec {path}: {(error.strerror or '').lower()}") from None
+
+
+def check_exit_code(code: int) -> None:
     if code < 0:
         raise ChildError(SIGNALED, f"signal: {(signal.strsignal(-code) or str(-code)).lower()}")
     if code > 0:

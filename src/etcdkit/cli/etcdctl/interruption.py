@@ -1,6 +1,7 @@
 """SIGINT and SIGTERM for commands that must clean up before they end: lock and elect.
 
-The first signal stops the block of code that waits. Later signals do nothing: they must not stop the clean-up.
+The first signal stops the block of code that waits. Later signals do nothing: they must not stop the clean-up. That
+has a time limit instead, because it never ends without a quorum.
 """
 
 from __future__ import annotations
@@ -10,8 +11,12 @@ import signal
 import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from typing import Final
 
 from etcdkit.cli.common.exits import ERROR, Exit
+
+# Enough for an election, and less than a container gets between SIGTERM and SIGKILL.
+CLEANUP_SECONDS: Final = 5.0
 
 
 class Interrupted(Exit):
@@ -26,7 +31,7 @@ class Interruption:
 
     def __init__(self) -> None:
         self._has_come = False
-        self._block: asyncio.Timeout | None = None
+        self._limits: tuple[asyncio.Timeout, asyncio.Timeout] | None = None  # of the block, and of its clean-up
         loop = asyncio.get_running_loop()
         if sys.platform == "win32":  # Its event loop has no signal handlers, and SIGTERM cannot be caught.
             for number in (signal.SIGINT, signal.SIGBREAK):
@@ -40,18 +45,22 @@ class Interruption:
         """Cancel what the block waits for when a signal comes, or has come before; then raise Interrupted."""
         # asyncio has no other way to cancel a part of a task than a timeout, here one without a time.
         block = asyncio.timeout(0 if self._has_come else None)
-        self._block = block
+        cleanup = asyncio.timeout(CLEANUP_SECONDS if self._has_come else None)
+        self._limits = block, cleanup
         try:
-            async with block:
+            async with cleanup, block:
                 yield
         except TimeoutError:
             if block.expired():
                 raise Interrupted from None
             raise
         finally:
-            self._block = None
+            self._limits = None
 
     def _on_signal(self) -> None:
-        if self._block is not None and not self._has_come:
-            self._block.reschedule(asyncio.get_running_loop().time())
+        if self._limits is not None and not self._has_come:
+            block, cleanup = self._limits
+            now = asyncio.get_running_loop().time()
+            block.reschedule(now)
+            cleanup.reschedule(now + CLEANUP_SECONDS)
         self._has_come = True

@@ -74,6 +74,11 @@ class Place:
     is_adopted: bool = False  # an earlier call with the same lease created the key
 
 
+def leave_request(key: bytes, revision: int) -> rpc.TxnRequest:
+    """Return the deletion of a key. It succeeds only if the key is still the one created at `revision`."""
+    return txn_request([compare("create", key, "=", revision)], [rpc.DeleteRangeRequest(key=key)])
+
+
 class Queue:
     """The queue of one name, for one caller."""
 
@@ -151,17 +156,21 @@ class Queue:
         with suppress(EtcdError):
             await self.txn(request)
 
-    async def leave_quietly(self, place: Place) -> None:
-        """Delete the key. If that fails now, it is deleted when its lease expires."""
-        try:
-            await self.leave(place.key, place.revision)
-        except EtcdError:
-            return
+    async def wait_gone(self, place: Place, revision: int) -> None:
+        """Return when the key is deleted. It existed at `revision`; with 0 it is read first. Raise EtcdError."""
+        while True:
+            if not revision:
+                found = await self._calls.call(method.KV_RANGE, range_request(place.key, keys_only=True))
+                if [kv.create_revision for kv in found.kvs] != [place.revision]:
+                    return
+                revision = found.header.revision
+            if await self._wait_deleted(place.key, revision + 1):
+                return
+            revision = 0
 
     async def leave(self, key: bytes, revision: int) -> rpc.ResponseHeader:
         """Delete the key, if it is still the one created at `revision`."""
-        created_then = compare("create", key, "=", revision)
-        return (await self.txn(txn_request([created_then], [rpc.DeleteRangeRequest(key=key)]))).header
+        return (await self.txn(leave_request(key, revision))).header
 
     async def txn(self, request: rpc.TxnRequest) -> rpc.TxnResponse:
         return await self._calls.call(method.KV_TXN, request)
@@ -211,12 +220,13 @@ class Queue:
                     return event.kv
         return None
 
-    async def _wait_deleted(self, key: bytes, revision: int) -> None:
-        """Return when the key was deleted, or if the queue must be read again."""
+    async def _wait_deleted(self, key: bytes, revision: int) -> bool:
+        """Return True when the key was deleted, or False if the queue must be read again."""
         request = watch_request(key, start_revision=revision, filters=[rpc.WatchCreateRequest.NOPUT])
         async with aclosing(self._events(request)) as events:
             async for _ in events:
-                return
+                return True
+        return False
 
     async def _events(
         self, request: rpc.WatchCreateRequest

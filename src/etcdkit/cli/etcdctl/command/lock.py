@@ -1,24 +1,31 @@
 """etcdctl lock: takes a lock, and holds it until it is interrupted, or while a command runs.
 
 The keys are those of etcd's package `concurrency`, so all its users and this program exclude each other.
+Unlike upstream, it stops the command if the lock is lost: the next holder may be running.
 """
 
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+import threading
+from typing import TYPE_CHECKING, Final
 
+from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import to_text
 from etcdkit.base.thread_pool import with_thread_pool
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.inherited import inherited_variables
-from etcdkit.cli.etcdctl.child import ChildError, run_child
+from etcdkit.cli.etcdctl.child import ChildError, check_exit_code
 from etcdkit.cli.etcdctl.command.candidate import Candidate, session_lease
+from etcdkit.cli.etcdctl.process_tree import ProcessTree
+from etcdkit.client.aio.runtime import AsyncFlag
 from etcdkit.client.rpc.queue import LOCK_LOST_TEXT, SESSION_TTL_SECONDS
 
 if TYPE_CHECKING:
     from etcdkit.cli.etcdctl.session import Session
-    from etcdkit.client.rpc.queue import Place, Queue
+    from etcdkit.client.rpc.queue import Place
+
+LOST_TEXT: Final = "the lock was lost while the command ran"
 
 
 def run(session: Session) -> None:
@@ -38,7 +45,7 @@ async def _lock(session: Session, name: bytes, command: list[str]) -> None:
         candidate = Candidate(client, lease, name)
         place = await candidate.take_turn(lost_text=LOCK_LOST_TEXT)
         if command:
-            await _run_command(session, candidate.queue, place, command)
+            await _run_command(session, candidate, place, command)
             return
         found = await client.kv.get(place.key)
         if not found.kvs:
@@ -48,14 +55,34 @@ async def _lock(session: Session, name: bytes, command: list[str]) -> None:
         await candidate.hold_turn(place, lost_text="session expired")
 
 
-async def _run_command(session: Session, queue: Queue, place: Place, command: list[str]) -> None:
+async def _run_command(session: Session, candidate: Candidate, place: Place, command: list[str]) -> None:
     """Run the command, then release the lock. Signals do not end the command: those of a terminal reach it, too."""
     lock = {"ETCD_LOCK_KEY": to_text(place.key), "ETCD_LOCK_REV": str(place.header.revision)}
-    inherited = inherited_variables(session.environment, session.behavior)
     try:
-        # In a thread, because the lease must be renewed meanwhile. Variables that are set already stay, as in etcdctl.
-        await asyncio.to_thread(run_child, command, {**lock, **inherited})
+        processes = ProcessTree(command, {**inherited_variables(session.environment, session.behavior), **lock})
     except ChildError:
-        await queue.leave_quietly(place)
+        await _release(session, candidate, place)
         raise
-    await queue.leave(place.key, place.revision)
+    ended = AsyncFlag()
+    # A daemon thread: a command that cannot be stopped must not keep etcdctl from saying so.
+    threading.Thread(target=_wait, args=(processes, ended), daemon=True).start()
+    await candidate.guard_turn(place, until=ended)
+    if candidate.is_lost or not await _release(session, candidate, place):
+        if left := processes.stop():
+            raise Exit(ERROR, f"{LOST_TEXT}, and these processes could not be stopped: {' '.join(map(str, left))}")
+        raise Exit(ERROR, f"{LOST_TEXT}; it and its children have ended")
+    check_exit_code(processes.exit_code)
+
+
+def _wait(processes: ProcessTree, ended: AsyncFlag) -> None:
+    processes.wait()
+    ended.set()
+
+
+async def _release(session: Session, candidate: Candidate, place: Place) -> bool:
+    """Return False if the key was gone. If the cluster does not answer, the command has still had a valid lease."""
+    try:
+        return await candidate.end_turn(place)
+    except EtcdError as error:
+        session.warn(f"the lock was not released ({error}); it ends with its lease")
+        return True

@@ -1,0 +1,115 @@
+"""A command with all processes that it starts, so that they can be stopped together.
+
+The command stays in etcdctl's process group. In a group of its own it would get no Ctrl-C, and could not ask for a
+password at the terminal. So its processes are found by their parents. On Linux, this process adopts those whose parent
+has ended; elsewhere they are out of reach.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from time import monotonic, sleep
+from typing import Final
+
+from etcdkit.cli.etcdctl.child import start_child
+
+# From SIGTERM to SIGKILL. It is short, because the next holder of a lock may run already.
+TERMINATE_SECONDS: Final = 1.0
+# A process outlasts SIGKILL if it waits for a disk, or belongs to another user.
+KILL_SECONDS: Final = 5.0
+POLL_SECONDS: Final = 0.05
+_PR_SET_CHILD_SUBREAPER: Final = 36  # see prctl(2)
+
+
+class ProcessTree:
+    """Starts the command, or raises ChildError. This process must start no others while it runs."""
+
+    def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
+        self._strangers: Collection[int] = ()
+        if sys.platform == "linux":
+            import ctypes
+
+            self._strangers = _find_descendants([os.getpid()], ())  # of a shell that has run `exec etcdctl`
+            ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1))
+        self._command = start_child(command, environment)
+
+    @property
+    def exit_code(self) -> int:
+        assert self._command.returncode is not None
+        return self._command.returncode
+
+    def wait(self) -> None:
+        """Wait for the end of the command. Until then, reap the adopted processes that end."""
+        if sys.platform == "linux":
+            with suppress(ChildProcessError):  # SIGCHLD is ignored, so the system reaps them
+                while (ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)) and ended.si_pid != self._command.pid:
+                    os.waitpid(ended.si_pid, 0)
+        self._command.wait()
+
+    def stop(self) -> list[int]:
+        """End all processes; return the IDs of those that still run. Another thread must be in `wait`."""
+        if sys.platform == "win32":  # It has no SIGTERM.
+            if self._command.poll() is not None:
+                return []
+            words = ["taskkill", "/T", "/F", "/PID", str(self._command.pid)]
+            return [self._command.pid] if subprocess.run(words, capture_output=True, check=False).returncode else []
+        else:
+            running = self._find_running(())
+            _send(running, signal.SIGTERM)
+            kill_at = monotonic() + TERMINATE_SECONDS
+            while running and monotonic() < kill_at + KILL_SECONDS:
+                if monotonic() >= kill_at:
+                    _send(running, signal.SIGKILL)
+                sleep(POLL_SECONDS)
+                running = self._find_running(running)
+            return running
+
+    def _find_running(self, known: Collection[int]) -> list[int]:
+        """Return parents before their children: a shell must not go on to its next step when a child ends."""
+        command = [self._command.pid] if self._command.returncode is None else []
+        # Without adoption, a known process may have lost its parent. Without a list of processes, only one is known.
+        roots = [os.getpid()] if sys.platform == "linux" else [*command, *known]
+        found = _find_descendants(roots, self._strangers)
+        return [pid for pid in dict.fromkeys([*command, *found]) if pid != os.getpid()]
+
+
+def _send(pids: Sequence[int], number: int) -> None:
+    for pid in pids:
+        with suppress(ProcessLookupError, PermissionError):
+            os.kill(pid, number)
+
+
+def _find_descendants(roots: Collection[int], skipped: Collection[int]) -> list[int]:
+    """Return the roots that run, and all processes below them that do, level by level."""
+    children = defaultdict(list)
+    found = []
+    for pid, parent, state in _list_processes():
+        if state.startswith(b"Z"):
+            continue
+        if pid in roots:
+            found.append(pid)
+        elif pid not in skipped:
+            children[parent].append(pid)
+    for pid in found:
+        found.extend(children.pop(pid, ()))
+    return found
+
+
+def _list_processes() -> Iterator[tuple[int, int, bytes]]:
+    """Yield the ID, the parent's ID and the state of each process."""
+    if sys.platform != "linux":
+        for line in subprocess.check_output(["/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "stat="]).splitlines():
+            pid, parent, state = line.split()
+            yield int(pid), int(parent), state
+    # The /proc of another PID namespace has other processes under the same numbers.
+    elif os.path.realpath("/proc/self") == f"/proc/{os.getpid()}":
+        for name in filter(str.isdigit, os.listdir("/proc")):
+            with suppress(OSError, ValueError), open(f"/proc/{name}/stat", "rb") as file:
+                state, parent = file.read().rpartition(b")")[2].split()[:2]
+                yield int(name), int(parent), state

@@ -1,0 +1,145 @@
+"""`etcdctl lock COMMAND`: no process of the command outlives the lock, and nothing but a loss stops them."""
+
+import os
+import pty
+import signal
+import subprocess
+import sys
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import pytest
+
+from etcdkit.testing import EtcdCluster, EtcdServer, Link
+from tests.harness import clean_environment
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+
+# Prints three process IDs: of a child, of one that ignores SIGTERM, and of an orphan in another session.
+FAMILY = """
+trap 'echo terminated; exit 0' TERM
+sleep 600 & echo $!
+sh -c 'trap "" TERM; echo $$; exec sleep 600' &
+(setsid sleep 600 & echo $!)
+wait
+"""
+ON_TERMINAL = "import os, sys; os.login_tty(0); os.execv(sys.argv[1], sys.argv[1:])"
+
+
+@pytest.fixture(scope="module")
+def server():
+    with EtcdServer() as server:
+        yield server
+
+
+@pytest.fixture
+def client(server):
+    with server.client(timeout=PATIENCE_SECONDS) as client:
+        yield client
+
+
+@contextmanager
+def locking(endpoints, name, script, *, ttl=600, launcher=(), stdin=None):
+    command = [ours_binary("etcdctl"), f"--endpoints={endpoints}", "lock", f"--ttl={ttl}", name, "--", "sh", "-c"]
+    pipes = {"stdin": stdin, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+    environment = clean_environment({"ETCDCTL": str(command[0])})
+    with subprocess.Popen(
+        [*launcher, *command, script], **pipes, env=environment, start_new_session=stdin is None
+    ) as process:
+        try:
+            yield process
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+
+
+def finish(process):
+    out, err = process.communicate(timeout=PATIENCE_SECONDS)
+    return process.returncode, out, err
+
+
+def is_running(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except OSError:
+        return False
+
+
+@pytest.mark.parametrize("loss", ["deleted", "cut"])
+def test_a_lost_lock_stops_all_processes_of_the_command(server, client, loss):
+    launcher = ["sh", "-c", 'sleep 600 >/dev/null 2>&1 & echo $!; exec "$@"', "sh"]
+    ttl = 5 if loss == "cut" else 600
+    with Link(server.endpoint) as link, locking(link.endpoint, loss, FAMILY, ttl=ttl, launcher=launcher) as process:
+        stranger, *family = (int(process.stdout.readline()) for _ in range(4))
+        assert all(map(is_running, family))
+
+        link.cut() if loss == "cut" else client.delete_prefix(f"{loss}/")
+
+        code, out, err = finish(process)
+        assert (code, out) == (1, "terminated\n") and "the lock was lost while the command ran; it and" in err
+        assert not any(map(is_running, family)) and is_running(stranger)
+
+
+def test_a_loss_just_before_the_end_fails(server):
+    with locking(server.endpoint, "late", f"exec $ETCDCTL --endpoints={server.endpoint} del $ETCD_LOCK_KEY") as process:
+        code, _, err = finish(process)
+
+    assert code == 1 and "the lock was lost" in err
+
+
+def test_a_nested_lock_gives_its_own_key_and_token(server):
+    show = "echo $ETCD_LOCK_KEY $ETCD_LOCK_REV"
+    script = f"{show}; $ETCDCTL --endpoints={server.endpoint} lock inner -- sh -c '{show}'"
+    with locking(server.endpoint, "outer", script) as process:
+        outer, outer_token, inner, inner_token = finish(process)[1].split()
+
+    assert outer.startswith("outer/") and inner.startswith("inner/") and int(inner_token) > int(outer_token)
+
+
+def test_orphans_that_end_leave_no_zombies(server):
+    script = "pid=$(sleep 0.1 >/dev/null & echo $!); while [ -e /proc/$pid ]; do sleep 0.05; done; exit 7"
+    with locking(server.endpoint, "orphans", script) as process:
+        assert finish(process)[0] == 7
+
+
+def test_the_command_can_prompt_and_gets_ctrl_c(server, client):
+    keyboard, terminal = pty.openpty()
+    script = "trap 'exit 9' INT; read answer </dev/tty; echo got $answer; while :; do sleep 0.1; done"
+    launcher = [sys.executable, "-c", ON_TERMINAL]
+    with (
+        open(keyboard, "r+b", 0) as screen,
+        open(terminal, "rb"),
+        locking(server.endpoint, "typed", script, launcher=launcher, stdin=terminal) as process,
+    ):
+        screen.write(b"yes\n")
+        while b"got yes" not in screen.readline():
+            pass
+        screen.write(b"\x03")
+
+        assert finish(process)[0] == 9
+    assert client.count("typed/") == 0
+
+
+def test_an_election_is_no_loss_and_no_wait_outlasts_the_quorum(tmp_path):
+    def until(name):
+        return f"echo held; until [ -e {tmp_path}/{name} ]; do sleep 0.05; done"
+
+    with EtcdCluster() as cluster, cluster.client(timeout=PATIENCE_SECONDS) as client:
+        endpoints = ",".join(cluster.endpoints)
+        with locking(endpoints, "a", until("a")) as first, locking(endpoints, "b", until("b")) as second:
+            assert first.stdout.readline() == second.stdout.readline() == "held\n"
+            cluster.leader().kill()
+            remaining = cluster.leader()
+            (tmp_path / "a").touch()
+            assert finish(first)[0] == 0
+
+            with locking(endpoints, "b", "echo wrong") as waiter:
+                wait_until(lambda: client.count("b/") == 2)
+                remaining.kill()
+                waiter.terminate()
+                (tmp_path / "b").touch()
+
+                code, out, err = finish(waiter)
+                assert (code, out) == (1, "") and err.endswith("Error: context canceled\n")
+                code, _, err = finish(second)
+                assert code == 0 and "the lock was not released" in err
