@@ -25,6 +25,7 @@ import lmdb
 from etcdkit.base import system
 from etcdkit.base.files import sync_directory
 from etcdkit.base.invariant import InUse, StorageError, TooNew
+from etcdkit.storage.backend.bolt_cover import maybe_write_cover
 from etcdkit.storage.backend.checksums.blocks import DATABASE, ID_KEY, SCHEMA_KEY, decode_schema, items_of_empty_store
 from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
 from etcdkit.storage.backend.map_size import (
@@ -247,6 +248,13 @@ class StoreFolder:
             with closing(StoreVersion(self.path, readonly=True, is_shared=False, has_checksums=False)) as old:
                 return self._make_current(old, max(map_size, 2 * self.path.stat().st_size), is_serving)
         version = StoreVersion(self.path, map_size=map_size, has_checksums=self.has_checksums, is_serving=is_serving)
+        try:
+            with storage_errors(f"cannot open the store {self.path}"):
+                if maybe_write_cover(self.path):
+                    sync_file(self.path)
+        except BaseException:
+            version.close()
+            raise
         self._store_id = version.read_note(ID_KEY)
         return version
 
@@ -301,6 +309,7 @@ class StoreFolder:
         """Make a completely built version the current one, durably. No other process may be opening the store."""
         version.write_id(self._store_id)  # a peer's file has the peer's
         version.path.chmod(0o600)
+        maybe_write_cover(version.path)
         sync_file(version.path)
         lock = _take_lock(version.path, is_shared=False)
         try:

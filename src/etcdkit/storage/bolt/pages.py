@@ -24,6 +24,7 @@ VERSION: Final = 2
 BRANCH: Final = 0x01
 LEAF: Final = 0x02
 META: Final = 0x04
+FREELIST: Final = 0x10
 # Leaf element flag: the value is a bucket.
 BUCKET_ELEMENT: Final = 1
 # "There is no freelist on disk": etcd opens with NoFreelistSync and finds free pages by a walk through the tree.

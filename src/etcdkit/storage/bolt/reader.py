@@ -146,8 +146,9 @@ class BoltReader:
             found.append(first)
             sizes = [first.page_bytes]
         else:
-            # The first meta page is damaged. The second one is at offset page size, which is unknown: try all sizes.
-            sizes = [PAGE_BYTES_DEFAULT, *(1 << bit for bit in range(9, 17) if 1 << bit != PAGE_BYTES_DEFAULT)]
+            # The first meta page is damaged. The second one is at offset page size, which is unknown: try those of
+            # real machines. A smaller one would find the cover of our store (backend/bolt_cover.py).
+            sizes = [PAGE_BYTES_DEFAULT << shift for shift in range(5)]
         for size in sizes:
             second = decode_meta(self._read(size, PAGE_BYTES_MIN))
             if second is not None and second.page_bytes == size:

@@ -8,7 +8,7 @@ from struct import pack_into
 
 import pytest
 
-from etcdkit.storage.bolt.pages import BRANCH, PAGE_HEADER, BoltError
+from etcdkit.storage.bolt.pages import BRANCH, PAGE_BYTES_DEFAULT, PAGE_HEADER, BoltError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.writer import BoltWriter
 
@@ -17,10 +17,13 @@ PAGE = 512
 
 @pytest.fixture
 def good(tmp_path: Path) -> bytes:
+    return write_file(tmp_path / "good.db", PAGE)
+
+
+def write_file(path: Path, page_bytes: int) -> bytes:
     """A file with several levels, overflow pages and inline buckets."""
-    path = tmp_path / "good.db"
     with open(path, "wb") as file:
-        writer = BoltWriter(file, page_bytes=PAGE)
+        writer = BoltWriter(file, page_bytes=page_bytes)
         writer.add_bucket(b"auth", [[(b"authEnabled", b"\0")]])
         items = [(b"%06d" % number, bytes(2000 if number == 77 else number % 50)) for number in range(600)]
         writer.add_bucket(b"key", [items])
@@ -85,12 +88,13 @@ def test_every_truncation_is_refused(tmp_path: Path, good: bytes) -> None:
             read_all(path)
 
 
-def test_one_damaged_meta_is_survived_two_are_not(tmp_path: Path, good: bytes) -> None:
+def test_one_damaged_meta_is_survived_two_are_not(tmp_path: Path) -> None:
+    good = write_file(tmp_path / "good.db", PAGE_BYTES_DEFAULT)
     path = tmp_path / "bad.db"
     for damaged in ((0,), (1,), (0, 1)):
         data = bytearray(good)
         for number in damaged:
-            data[number * PAGE + 40] ^= 0xFF
+            data[number * PAGE_BYTES_DEFAULT + 40] ^= 0xFF
         path.write_bytes(data)
         if len(damaged) == 2:
             with pytest.raises(BoltError, match="no valid meta page"):

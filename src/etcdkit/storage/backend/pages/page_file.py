@@ -35,7 +35,7 @@ OVERFLOW: Final = 0x04
 BIG_DATA: Final = 0x01
 _DATABASE: Final = 0x02
 NODE_BYTES: Final = 8
-_META_BYTES: Final = 152
+META_BYTES: Final = 152
 PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)
 _MISSING: Final = b""
 
@@ -84,8 +84,8 @@ class PageFile:
         return sorted(found, reverse=True)
 
     def _read_meta(self, offset: int) -> Roots | None:
-        page = self._read(offset, _META_BYTES)
-        if len(page) < _META_BYTES or struct.unpack_from("<I", page, HEADER_BYTES)[0] != MAGIC:
+        page = self._read(offset, META_BYTES)
+        if len(page) < META_BYTES or struct.unpack_from("<I", page, HEADER_BYTES)[0] != MAGIC:
             return None
         (page_bytes,) = struct.unpack_from("<I", page, 40)
         (free_root,) = struct.unpack_from("<Q", page, 80)
