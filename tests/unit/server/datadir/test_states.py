@@ -130,7 +130,7 @@ def test_one_history_is_served_or_the_advice_helps(originals, tmp_path, db, snap
         served = serve(folder, wal_dir=str(data_dir.wal))
     except StartRefusal as refusal:
         assert not must_serve(db, snap, wal) and not offline and files_of(folder) == before
-        follow(refusal)
+        follow_despite_loss(refusal)
         if "etcdutl" in str(refusal):
             served = serve(folder, data_dir=f"{data_dir.path}.restored")
             assert served == KEYS[db] if refusal.reason == Reason.MISMATCH else served in (KEYS.get(db, []), right)
@@ -143,11 +143,20 @@ def test_one_history_is_served_or_the_advice_helps(originals, tmp_path, db, snap
     shutil.rmtree(tmp_path)
 
 
+def follow_despite_loss(refusal):
+    """A restore that lacks writes names the flag with which it goes on."""
+    try:
+        follow(refusal)
+    except Exit as failure:
+        assert str(failure).endswith("pass --accept-loss")
+        follow(f"{refusal} --accept-loss")
+
+
 def serve_after_advice(folder, data_dir):
     """A directory with two faults gets a second advice."""
     try:
         return serve(folder, wal_dir=str(data_dir.wal))
     except StartRefusal as refusal:
         assert refusal.reason == Reason.STORE_MISSING
-        follow(refusal)
+        follow_despite_loss(refusal)
         return serve(folder, data_dir=f"{data_dir.path}.restored")
