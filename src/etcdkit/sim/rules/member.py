@@ -58,9 +58,10 @@ class ObservedMember:
 
     def check_one_change(self) -> None:
         """Check what keeps its voters within one change of those of its log, once it has applied what is committed."""
-        log, is_founding = self.raft.log, self.context.history.is_founding
+        log, history = self.raft.log, self.context.history
         committed, changes = log.committed, self.list_changes(log.committed)
-        if committed >= log.first_index() and is_founding(committed + 1):
+        is_voter = self.raft.id in history.configurations.get(committed).voters
+        if is_voter and committed >= log.first_index() and history.is_founding(committed + 1):
             self.fail(f"has committed only {committed} of the founding entries")
         if len(changes) > 1 and log.term(changes[-1]) > 1:  # without the founding entries it is no voter
             self.fail(f"has membership changes at {changes}, and has committed only {committed}")
