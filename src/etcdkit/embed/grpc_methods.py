@@ -133,7 +133,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     dispatcher = Dispatcher(service, header, tasks, _make_slow_calls(server, config))
     kv = _make_kv(server, config, dispatcher, header)
     permissions = state.applier.permissions
-    lease = LeaseApi(dispatcher, header, state.lessor, server.request_ids, renewer, permissions)
+    lease = LeaseApi(dispatcher, header, state.lessor, server.environment.random, renewer, permissions)
     cluster = ClusterApi(service, dispatcher, header, server.membership, reconfiguration)
     maintenance = MaintenanceApi(
         dispatcher, header, server.upkeep.maintenance, server.cluster.leader_transfer, server.cluster.downgrades, tasks

@@ -5,20 +5,19 @@ Source: etcdserverpb.Lease.
 
 from __future__ import annotations
 
+from random import Random
 from typing import Protocol
 
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, unary
 from etcdkit.api.v3.header import HeaderEncoder
+from etcdkit.api.v3.lease_ids import LeaseIds
 from etcdkit.base.errors import AuthOldRevision, LeaseNotFound
-from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.auth.checks import Permissions
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import NO_AUTH_INFO
 from etcdkit.transport.grpc.call import Call
-
-_POSITIVE_INT64 = (1 << 63) - 1
 
 
 class LeaseDescriber(Protocol):
@@ -36,7 +35,7 @@ class LeaseApi:
         dispatcher: Dispatcher,
         header: HeaderEncoder,
         lessor: Lessor,
-        request_ids: RequestIdGenerator,
+        random: Random,
         describer: LeaseDescriber,
         permissions: Permissions,
     ) -> None:
@@ -45,7 +44,7 @@ class LeaseApi:
         self._header = header
         self._lessor = lessor
         self._describer = describer
-        self._ids = request_ids
+        self._ids = LeaseIds(random, lessor.exists)
         self.grant = unary(rpc_pb2.LeaseGrantRequest.FromString, self._grant)
         self.revoke = unary(rpc_pb2.LeaseRevokeRequest.FromString, self._revoke)
         self.time_to_live = unary(rpc_pb2.LeaseTimeToLiveRequest.FromString, self._time_to_live)
@@ -53,8 +52,8 @@ class LeaseApi:
 
     def _grant(self, call: Call, request: rpc_pb2.LeaseGrantRequest) -> None:
         # The id is chosen before the proposal: all members must grant the same one.
-        while request.ID == 0:
-            request.ID = self._ids.next_id() & _POSITIVE_INT64
+        if request.ID == 0:
+            request.ID = self._ids.next_id()
         self._dispatcher.propose(call, kinds.LEASE_GRANT, request, request.SerializeToString())
 
     def _revoke(self, call: Call, request: rpc_pb2.LeaseRevokeRequest) -> None:

@@ -23,7 +23,8 @@ from etcdkit.pb import rpc_pb2 as rpc
 # Each further page, which only other keys make necessary, is larger by the factor, up to the limit.
 PAGE_GROWTH: Final = 8
 PAGE_KEYS_MAX: Final = 1_000
-_GRANTED_ID: Final = re.compile(rb"[0-9a-f]{15,16}")
+# A lease id that a member has chosen: etcdkit's has 53 bits, and upstream's up to 63.
+_GRANTED_ID: Final = re.compile(rb"1[0-9a-f]{13}|[0-9a-f]{15,16}")
 
 
 def is_place(prefix: bytes, kv: KeyValue | kv_pb2.KeyValue) -> bool:

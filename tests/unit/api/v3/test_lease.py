@@ -32,7 +32,7 @@ def test_an_id_is_chosen_where_none_was_given_positive_and_new(tmp_path: Path) -
             ids = [(await grant(api)).ID for _ in range(3)]
 
             assert len(set(ids)) == 3
-            assert all(0 < lease_id < 1 << 63 for lease_id in ids)
+            assert all(0 < lease_id < 1 << 53 for lease_id in ids)
 
     run(scenario())
 

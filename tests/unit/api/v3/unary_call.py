@@ -97,7 +97,7 @@ class Api:
             self.dispatcher,
             self.header,
             server.state.lessor,
-            server.request_ids,
+            server.environment.random,
             server.leases.renewer,
             server.state.applier.permissions,
         )
