@@ -13,6 +13,7 @@ from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.server.leases.leases import Leases
 from etcdkit.server.leases.primary import LeasePrimary
 from etcdkit.server.leases.renewer import ForwardingRenewer
+from etcdkit.server.leases.revocation_delay import RevocationDelay
 from etcdkit.server.membership.peers import Peers
 from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.server.replay import LogReplay
@@ -217,6 +218,11 @@ SERVER_BUGS: dict[str, Bug] = {
     "a renewed lease keeps its old deadline": Bug(patch=Patch(Lessor, "renew", keep_deadline), needs=has_leases),
     "a new leader gives leases no more time": Bug(
         patch=Patch(Lessor, "promote", promote_without_extension), needs=has_leases
+    ),
+    "a revocation is acknowledged at once after an election": Bug(
+        patch=Patch(RevocationDelay, "_has_had_other_members", lambda self: False),
+        needs=has_leases,
+        fault="acknowledges a revocation",
     ),
     "a renewal does not wait for entries": Bug(
         patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), needs=has_leases

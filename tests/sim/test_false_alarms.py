@@ -8,9 +8,8 @@ from etcdkit.sim import auto_join
 from etcdkit.sim.agreement import SharedHistory
 from etcdkit.sim.auto_join import AutoJoinCluster
 from etcdkit.sim.cluster import SimulatedCluster
-from etcdkit.sim.requests import Compact, Delete, LeaseGrant, LeaseRevoke, Renew
+from etcdkit.sim.requests import Compact, Delete
 from etcdkit.sim.rules.durability import DurabilityRules
-from etcdkit.sim.rules.promises import LeasePromises
 from etcdkit.sim.run import Run
 from etcdkit.state.members.change import remove_change
 from etcdkit.state.mvcc.hash_kv import KvHash
@@ -106,25 +105,8 @@ def only_a_later_change_proves_a_removal(run):
     run.sleep(0.5)
 
 
-@script()
-def replaced_leader_renews_a_revoked_lease(run):
-    """Its last confirmation is still valid. Upstream's leader renews, too, until it steps down."""
-    old, new, _ = run.wait_idle()
-    run.ask(old, LeaseGrant(1, 60))
-    run.ask(old, Renew(1))
-    run.isolate(old)
-    run.elect(new)
-    run.ask(new, LeaseRevoke(1))
-    run.sleep(0.01)
-    assert run.ask(old, Renew(1)).response == ("renewed", 60)
-
-
 # For each script: its rule removed, and the false alarm.
 CASES = {
-    replaced_leader_renews_a_revoked_lease: (
-        Patch(LeasePromises, "is_from_replaced_leader", lambda self, operation: False),
-        "renewed after its end",
-    ),
     slow_leader_does_not_know_a_new_member_yet: (
         Patch(Run, "_is_led_by_newest", Run._is_led),
         "did not apply everything",

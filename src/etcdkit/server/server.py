@@ -47,6 +47,7 @@ from etcdkit.server.consensus.raft_settings import make_raft_config
 from etcdkit.server.core_wait import CoreWait
 from etcdkit.server.environment import Environment
 from etcdkit.server.leases.leases import Leases
+from etcdkit.server.leases.revocation_delay import RevocationDelay
 from etcdkit.server.membership.cluster import ClusterAdministration
 from etcdkit.server.membership.leader_view import LeaderAddress
 from etcdkit.server.membership.log_messages import log_change, log_local_member
@@ -297,6 +298,7 @@ class Server:
             timeout_reasons=TimeoutReasons(
                 self.raft, self.peers.network, election_timeout_seconds=settings.election_timeout_seconds
             ),
+            revocations=RevocationDelay(self.raft, self.membership, settings, environment.loop.time),
         )
 
     def _build_v2_and_watches(self) -> None:

@@ -89,6 +89,7 @@ class Rare(StrEnum):
     LATE_PROPOSAL = "a proposal arrives in a later term"
 
     RENEWAL_AT_OLD_LEADER = "a replaced leader renews a lease"
+    REVOCATION_AFTER_ELECTION = "a lease is revoked while a replaced leader may renew it"
     LATE_RENEWAL = "a confirmation is so late that it shortens a TTL"
     RENEWAL_AFTER_EXPIRY = "a keep-alive meets a lease that has expired and is not revoked"
     CHECKPOINT_RESET = "a keep-alive meets a checkpoint"

@@ -1,12 +1,13 @@
 """Checks what clients may expect of leases, with virtual time.
 
     kept       a lease whose grant or renewal was confirmed lives at least its TTL from the moment the client asked
-    ended      once the revocation was confirmed, no renewal is, except by a replaced leader
+    ended      once the revocation was confirmed, no renewal is
     known      a renewal or a query finds no lease only if the lease was revoked, or its time was up
 
 The clocks of members differ, so the TTL is measured by the fastest one allowed. A leader that was replaced may renew
 for an election timeout more, by the slowest clock: see server.leases.leadership_check. The next leader makes up for
-that with its own election timeout, which may be the shorter one.
+that with its own election timeout, which may be the shorter one. So does the member that confirms a revocation. With
+equal clocks and timeouts, which the guarantees assume, nothing is allowed for.
 """
 
 from __future__ import annotations
@@ -25,7 +26,6 @@ def check_leases(
     *,
     skew: float,
     election_seconds: Sequence[float] = (1.0,),
-    is_from_replaced_leader: Callable[[ClientOperation], bool] = lambda operation: False,
 ) -> list[str]:
     """Return the faults.
 
@@ -37,16 +37,16 @@ def check_leases(
         return promise.asked_at + find_shortest_life(promise.response[1], skew, election_seconds)
 
     confirmed = [operation for operation in operations if operation.outcome == OK and operation.response[0] != "error"]
-    ended_at = {op.request.lease: op.returned or 0 for op in confirmed if isinstance(op.request, LeaseRevoke)}
+    revocations = {op.request.lease: op for op in confirmed if isinstance(op.request, LeaseRevoke)}
     faults: list[str] = []
     for operation in confirmed:
         request = operation.request
         if not isinstance(request, Renew | LeaseGrant):
             continue
-        ended = ended_at.get(request.lease)
-        is_after_end = isinstance(request, Renew) and ended is not None and ended < operation.invoked
-        if is_after_end and not is_from_replaced_leader(operation):
-            faults.append(f"renewed after its end: {operation}")
+        end = revocations.get(request.lease)
+        if isinstance(request, Renew) and end is not None and (end.returned or 0) < operation.invoked:
+            if operation.asked_at >= end.answered_at + find_timeout_difference(skew, election_seconds):
+                faults.append(f"renewed after its end: {operation}")
         time, expected = expired_at.get(request.lease), find_end(operation)
         if time is not None and time < expected:
             faults.append(f"expired at {time:.3f} instead of {expected:.3f} or later: {operation}")
@@ -75,6 +75,11 @@ def _find_forgotten(
         if ends and operation.answered_at < max(ends):
             faults.append(f"refused before {max(ends):.3f}: {operation}")
     return faults
+
+
+def find_timeout_difference(skew: float, election_seconds: Sequence[float]) -> float:
+    """Return by how much virtual time the election timeouts of two members can differ."""
+    return max(election_seconds) / (1 - skew) - min(election_seconds) / (1 + skew)
 
 
 def find_shortest_life(ttl: int, skew: float, election_seconds: Sequence[float]) -> float:

@@ -32,7 +32,6 @@ def judge(cluster: SimulatedCluster) -> list[str]:
         history.expired_at,
         skew=settings.clock_skew,
         election_seconds=settings.election_seconds,
-        is_from_replaced_leader=cluster.history.promises.is_from_replaced_leader,
     )
     faults += cluster.history.states.check_keys(history.model)
     faults += cluster.history.access.check(history.model.auth)

@@ -9,7 +9,8 @@ The writes of clients wait for their admission (see `write_admission`). The memb
 refused if too many committed entries are not applied yet. Any request is refused if it is too large, or if
 the space quota is reached. A proposal that is not applied within the timeout gets a timeout error: its outcome is
 unknown. If it still waits for a leader by then, it is withdrawn. Until then, the raft loop retries a proposal that is
-known to be lost (see `consensus.inflight_proposals`).
+known to be lost (see `consensus.inflight_proposals`). After a change of the leader, the results of revocations wait
+(see `leases.revocation_delay`).
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.leases.revocation_delay import RevocationDelay
 from etcdkit.server.requests.apply_times import OPERATIONS
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.requests.reads import Reads
@@ -67,6 +69,7 @@ class Service:
         permissions: Permissions,
         waiting: dict[int, int],
         timeout_reasons: TimeoutReasons,
+        revocations: RevocationDelay,
     ) -> None:
         """`waiting` gets the call id of each waiting request by its request id, oldest first."""
         self._responses = responses
@@ -90,6 +93,7 @@ class Service:
         self._looked_at = loop.time()  # the last call of `expire`
         self._rising: set[int] = set()  # this member's alarms that are proposed and have no result yet
         self._timeout_reasons = timeout_reasons
+        self._revocations = revocations
         self._admission = WriteAdmission(responses, raft, timeout_seconds=timeout_seconds, now=self._looked_at)
         self.proposals_failed = 0
 
@@ -115,6 +119,8 @@ class Service:
     def _submit_now(self, call_id: int, kind: int, request: Any, body: bytes, auth_info: AuthInfo | None) -> None:
         try:
             self._propose(call_id, kind, request, body, auth_info)
+            if kind == kinds.LEASE_REVOKE:
+                self._revocations.proposed.add(call_id)
         except EtcdError as error:
             self._admission.release(call_id)
             self._responses.deliver([(call_id, without_frames(error))])
@@ -276,7 +282,7 @@ class Service:
                 answers.append((call_id, result))
         if answers:
             self._admission.note_success()
-            self._responses.deliver(answers)
+            self._responses.deliver(self._revocations.hold(answers) if self._revocations.proposed else answers)
 
     def is_wanted(self, request_id: int) -> bool:
         call_id = self._waiting.get(request_id, NO_CALL)
@@ -307,6 +313,7 @@ class Service:
             for request_id in sorted(late):
                 why = NeverProposed() if request_id in never_proposed else error
                 self._admission.release(self._waiting[request_id])
+                self._revocations.proposed.discard(self._waiting[request_id])
                 expired.append((self._waiting.pop(request_id), why))
         if self._waiting:
             self._deadlines.append((self._looked_at, now + self._timeout_seconds, next(reversed(self._waiting))))
@@ -314,6 +321,8 @@ class Service:
         self.proposals_failed += len(expired)
         if expired:
             self._responses.deliver(expired)
+        if due := self._revocations.take_due(now):
+            self._responses.deliver(due)
         self._admission.tick(now, self._find_oldest_seconds(now))
 
     def _find_oldest_seconds(self, now: float) -> float:
@@ -341,7 +350,7 @@ class Service:
     def stop(self) -> None:
         """Refuse new requests, and answer all waiting ones with `server stopped`."""
         self._responses.is_stopped = True
-        waiting = list(self._waiting.values()) + self._admission.take_waiting()
+        waiting = list(self._waiting.values()) + self._admission.take_waiting() + self._revocations.take_waiting()
         self._raft_loop.withdraw(set(self._waiting))
         self._waiting.clear()
         self._responses.deliver([(call_id, Stopped()) for call_id in waiting])

@@ -9,6 +9,7 @@ Rules
   * A leader refuses a keep-alive only if it was deposed, was slow, or may have failed to reset a checkpoint.
   * No request goes on waiting for a deposed leader. With fast failover, each goes to the next leader at once.
   * Each TTL that a client gets comes from a renewal after its request, and each "not found" from a round after it.
+  * A revocation is acknowledged only an election timeout after the last confirmation of a leader that lacks it.
   * No deadline and no checkpoint ends before a promise. A restart finds no checkpoint that was reset.
   * Expiries and checkpoints enter the log only in the term that has decided them.
 """
@@ -82,7 +83,7 @@ class LeaseRules:
             member.fail(f"renews lease {lease_id} to {lease.deadline - now:.3f} s; it had {deadline - now:.3f} s")
         late_seconds, self._renewed_in_event = self._find_lateness(), self._schedule.number
         self._promises.renewals[lease_id].append(
-            BackedRenewal(self._schedule.now, member.raft.term, ttl - late_seconds, member.is_replaced)
+            BackedRenewal(self._schedule.now, member.raft.term, ttl - late_seconds)
         )
         member.give(MemberAction.KEEP_ALIVE)
         if member.is_replaced:
@@ -162,9 +163,20 @@ class LeaseRules:
     def note_granted(self, operation: ClientOperation, lease: int, ttl: int) -> None:
         self._promise(operation, lease, 0, ttl)
 
+    def check_revoked(self, operation: ClientOperation, committed_term: int) -> None:
+        """`committed_term`: that of the last committed entry when the request arrived."""
+        member, find_leader = self._member, self._member.context.history.find_leader
+        began_at = self._promises.find_last_round(
+            lambda term: term < committed_term and find_leader(term) != member.raft.id
+        )
+        if (self._schedule.now - began_at) * member.clock_rate + TOLERANCE_SECONDS < self._timeout_seconds:
+            member.fail(f"acknowledges a revocation while a replaced leader may renew the lease: {operation}")
+        if (operation.asked_at - began_at) * member.clock_rate < self._timeout_seconds:
+            member.give(Rare.REVOCATION_AFTER_ELECTION)
+
     def check_answer(self, operation: ClientOperation, request: LeaseCall, answer: int | EtcdError) -> None:
         lease = request.lease
-        if isinstance(answer, LeaseNotFound) and self._promises.confirmed_at < operation.asked_at:
+        if isinstance(answer, LeaseNotFound) and self._promises.find_last_round() < operation.asked_at:
             self._member.fail(f"finds no lease, and no leader was confirmed after the request: {operation}")
         if isinstance(request, Renew) and isinstance(answer, int):
             terms = [

@@ -6,13 +6,21 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from etcdkit.base.errors import AuthOldRevision, Compacted, FutureRev, Timeout
+from etcdkit.base.errors import AuthOldRevision, Compacted, FutureRev, LeaseNotFound, Timeout
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
 from etcdkit.raft.constants import LEADER, MSG_PROP, MSG_READ_INDEX_RESP, MSG_SNAP, MSG_VOTE, MSG_VOTE_RESP
 from etcdkit.sim.applier import read_v2_tree
 from etcdkit.sim.cues import MemberAction, Rare
-from etcdkit.sim.requests import ClientOperation, LeaseGrant, Range, is_serializable, read_answer, reads_keys
+from etcdkit.sim.requests import (
+    ClientOperation,
+    LeaseGrant,
+    LeaseRevoke,
+    Range,
+    is_serializable,
+    read_answer,
+    reads_keys,
+)
 from etcdkit.sim.rules.arrivals import find_rare_states
 from etcdkit.sim.rules.durability import DurabilityRules
 from etcdkit.sim.rules.forwarding import ForwardingRules
@@ -37,6 +45,7 @@ class Arrival(NamedTuple):
 
     operation: ClientOperation
     committed: int  # in the cluster
+    committed_term: int
     revision: int  # at the member
     compact_revision: int
 
@@ -245,8 +254,10 @@ class MemberObserver:
     # -- clients
 
     def on_request(self, operation: ClientOperation) -> None:
-        store, committed = self._member.server.store, self._history.committed_index
-        self._requests[operation.number] = Arrival(operation, committed, store.current_revision, store.compact_revision)
+        store, history = self._member.server.store, self._history
+        self._requests[operation.number] = Arrival(
+            operation, history.committed_index, history.committed_term, store.current_revision, store.compact_revision
+        )
 
     def on_result(self, number: int, result: Result) -> None:
         arrival = self._requests.pop(number)
@@ -257,6 +268,8 @@ class MemberObserver:
             self._check_read(arrival, result)
         elif isinstance(request, LeaseGrant) and isinstance(result, Answer):
             self.leases.note_granted(arrival.operation, request.lease, read_answer(request, result)[1])
+        elif isinstance(request, LeaseRevoke) and isinstance(result, Answer | LeaseNotFound):
+            self.leases.check_revoked(arrival.operation, arrival.committed_term)
 
     @property
     def has_reads(self) -> bool:

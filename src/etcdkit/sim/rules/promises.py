@@ -4,37 +4,34 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
+from collections.abc import Callable
 from typing import NamedTuple
-
-from etcdkit.sim.requests import ClientOperation, Renew
 
 
 class BackedRenewal(NamedTuple):
     time: float
     term: int
     ttl: float  # what the leader's last confirmation allows it to promise
-    is_by_replaced_leader: bool
 
 
 class LeasePromises:
     """Those of one cluster. Times are virtual."""
 
     def __init__(self) -> None:
-        self.confirmed_at = -math.inf  # when the newest round began that has confirmed any leader
+        self._rounds: dict[int, float] = {}  # by term: when the newest round began that has confirmed its leader
         self.renewals: defaultdict[int, list[BackedRenewal]] = defaultdict(list)  # by lease
         self._ends: defaultdict[int, dict[int, float]] = defaultdict(dict)  # by lease and term
+
+    def note_confirmed(self, term: int, began_at: float) -> None:
+        self._rounds[term] = max(self._rounds.get(term, began_at), began_at)
+
+    def find_last_round(self, is_counted: Callable[[int], bool] = lambda term: True) -> float:
+        """Return when the newest round began that has confirmed the leader of a term that counts."""
+        return max([began_at for term, began_at in self._rounds.items() if is_counted(term)], default=-math.inf)
 
     def add(self, lease: int, term: int, end: float) -> None:
         ends = self._ends[lease]
         ends[term] = max(ends.get(term, end), end)
-
-    def is_from_replaced_leader(self, operation: ClientOperation) -> bool:
-        """Return whether a replaced leader has renewed the lease of this keep-alive while its client waited."""
-        assert isinstance(operation.request, Renew)
-        return any(
-            renewal.is_by_replaced_leader and operation.asked_at <= renewal.time <= operation.answered_at
-            for renewal in self.renewals[operation.request.lease]
-        )
 
     def find_end(self, lease: int, term: int) -> float:
         """Return until when the leader of `term` must keep a lease. It cannot know what later leaders promise."""

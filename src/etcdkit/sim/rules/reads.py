@@ -56,7 +56,7 @@ class ReadRules:
             term = self._leading.led.term
             self._check_confirmation(member.raft.id, context, index)
             self.confirmed = max(self.confirmed, (term, begun.time))
-            self._history.promises.confirmed_at = max(self._history.promises.confirmed_at, begun.time)
+            self._history.promises.note_confirmed(term, begun.time)
         member.give(MemberAction.READ)
         if index > member.server.raft.applied_index:
             member.give(Rare.READ_BEFORE_APPLY)

@@ -1,0 +1,110 @@
+"""No keep-alive succeeds after the response to a revocation, also at a leader that does not know its successor."""
+
+import pytest
+
+from etcdkit.server.leases.revocation_delay import RevocationDelay
+from etcdkit.sim.requests import OK, LeaseGrant, LeaseRevoke, Renew
+from tests.sim.scripted import ScriptedRun, script
+
+ELECTION_SECONDS = 1.0
+# Many round trips.
+QUICK_SECONDS = 0.2
+
+
+def find_fault(scenario, members=3):
+    return ScriptedRun(script(members=members)(scenario), 0).find_fault()
+
+
+def replace_leader(run):
+    """Return the old leader, whose confirmation is fresh, the new one and its follower."""
+    old, new, follower = run.wait_idle()
+    run.sleep(2 * ELECTION_SECONDS)
+    run.ask(old, LeaseGrant(1, 60))
+    run.ask(old, Renew(1))
+    run.isolate(old)
+    run.elect(new)
+    return old, new, follower
+
+
+def measure(run, member, request):
+    operation = run.ask(member, request)
+    return operation.answered_at - operation.asked_at
+
+
+def renew_at(run, member):
+    renewal = run.send(member, Renew(1))
+    run.sleep(QUICK_SECONDS)
+    return renewal.outcome == OK and renewal.response == ("renewed", 60)
+
+
+@pytest.mark.parametrize("is_forwarded", [False, True])
+@pytest.mark.parametrize("is_retry", [False, True])
+def test_the_replaced_leader_does_not_renew_after_the_response(is_forwarded, is_retry):
+    def scenario(run):
+        old, new, follower = replace_leader(run)
+        if is_retry:
+            run.send(new, LeaseRevoke(1))
+            run.sleep(0.05)
+
+        assert measure(run, follower if is_forwarded else new, LeaseRevoke(1)) < ELECTION_SECONDS + QUICK_SECONDS
+        assert not renew_at(run, old)
+
+    assert find_fault(scenario) == ""
+
+
+def test_without_the_delay_a_rule_fails(monkeypatch):
+    def scenario(run):
+        _, new, _ = replace_leader(run)
+        run.ask(new, LeaseRevoke(1))
+
+    monkeypatch.setattr(RevocationDelay, "_has_had_other_members", lambda self: False)
+
+    assert "while a replaced leader may renew" in find_fault(scenario)
+
+
+def test_only_the_response_waits():
+    def scenario(run):
+        _, new, _ = replace_leader(run)
+        revocation = run.send(new, LeaseRevoke(1))
+
+        assert measure(run, new, run.new_put()) < QUICK_SECONDS
+        run.sleep(QUICK_SECONDS)
+        assert new.server.state.lessor.find(1) is None and revocation.outcome != OK
+
+    assert find_fault(scenario) == ""
+
+
+def test_nothing_waits_an_election_timeout_after_the_change():
+    def scenario(run):
+        _, _, follower = replace_leader(run)
+        run.sleep(ELECTION_SECONDS + QUICK_SECONDS)
+
+        assert measure(run, follower, LeaseRevoke(1)) < QUICK_SECONDS
+
+    assert find_fault(scenario) == ""
+
+
+def test_nothing_waits_at_a_member_that_was_always_alone():
+    def scenario(run):
+        (member,) = run.wait_idle()
+        run.ask(member, LeaseGrant(1, 60))
+        member = run.restart(member)
+        run.wait_idle()
+
+        assert measure(run, member, LeaseRevoke(1)) < QUICK_SECONDS
+
+    assert find_fault(scenario, members=1) == ""
+
+
+def test_a_member_that_stops_acknowledges_nothing_early():
+    def scenario(run):
+        _, _, follower = replace_leader(run)
+        revocation = run.send(follower, LeaseRevoke(1))
+        run.wait(lambda: follower.server.state.lessor.find(1) is None)
+
+        run.cluster.stop(follower.member_id)
+        run.sleep(QUICK_SECONDS)
+
+        assert revocation.outcome != OK and not follower.server.observer._requests
+
+    assert find_fault(scenario) == ""
