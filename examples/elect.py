@@ -11,7 +11,7 @@ import sys
 import time
 from contextlib import suppress
 
-from etcdkit import Client, EtcdError
+from etcdkit import Client, EtcdError, LeaseLost
 
 ETCD = os.environ.get("ETCD", "http://127.0.0.1:2379")
 TTL = int(os.environ.get("TTL", "10"))
@@ -19,7 +19,7 @@ TTL = int(os.environ.get("TTL", "10"))
 
 def lead(client: Client, name: str) -> None:
     """Wait until this candidate leads, and return when it may lead no more."""
-    with client.election("leader").campaign(name, ttl=TTL) as leadership:
+    with suppress(LeaseLost), client.election("leader").campaign(name, ttl=TTL) as leadership:
         print(name, "leads", flush=True)
         leadership.lost.wait()
     print(name, "leads no more", flush=True)

@@ -11,7 +11,7 @@ import subprocess
 import sys
 from contextlib import suppress
 
-from etcdkit import Client
+from etcdkit import Client, LeaseLost
 
 ETCD = os.environ.get("ETCD", "http://127.0.0.1:2379")
 TTL = int(os.environ.get("TTL", "10"))
@@ -31,5 +31,9 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    with suppress(KeyboardInterrupt):
+    try:
         sys.exit(main())
+    except LeaseLost as error:
+        sys.exit(str(error))
+    except KeyboardInterrupt:
+        pass

@@ -8,9 +8,8 @@ If a holder dies, its slot is free after TTL seconds. If it is cut off from etcd
 import os
 import subprocess
 import sys
-from contextlib import suppress
 
-from etcdkit import Client
+from etcdkit import Client, LeaseLost
 
 ETCD = os.environ.get("ETCD", "http://127.0.0.1:2379")
 TTL = int(os.environ.get("TTL", "10"))
@@ -28,5 +27,9 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    with suppress(KeyboardInterrupt):
+    try:
         sys.exit(main())
+    except LeaseLost as error:
+        sys.exit(str(error))
+    except KeyboardInterrupt:
+        pass

@@ -40,7 +40,7 @@ class LeaseLost(EtcdError):
 
 
 class Closed(EtcdError):
-    """A watch was read after it, or its client, was closed."""
+    """A watch or a mirror was read after it, or its client, was closed."""
 
     code = CANCELED
     text = "the watch is closed"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 
 from etcdkit.client.rpc.request import ZERO_BYTE, key_range, prefix_end
 from etcdkit.client.values import Event, KeyValue
@@ -29,8 +28,7 @@ def to_number(number: int, what: str) -> int:
 
 def to_ttl(ttl: int | None) -> int:
     if ttl is None:
-        warnings.warn("ttl=None gives the cluster's shortest TTL, not an endless lease: pass seconds", stacklevel=3)
-        return 0
+        raise TypeError("ttl must be a number of seconds, not None: no lease is endless")
     return to_number(ttl, "ttl")
 
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from contextlib import closing
+from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
@@ -21,7 +22,7 @@ from etcdkit.base.reprs import describe
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS, AsyncLease
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, AsyncHome
-from etcdkit.client.aio.store import AsyncStore
+from etcdkit.client.aio.store import AsyncStore, borrow_rpc
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.watch import Output
@@ -40,6 +41,8 @@ WATCH_AFTER_SECONDS: Final = 0.2
 ATTEMPT_SECONDS_MIN: Final = 1.0
 # A caller that gives up waits so long for the removal of its key.
 GIVE_UP_SECONDS: Final = 1.0
+# The end of a block waits so long to learn whether its key still exists: enough to ask a second member.
+LAST_LOOK_SECONDS: Final = 2.0
 
 
 def attempt_seconds(ttl: int) -> float:
@@ -86,14 +89,23 @@ class AsyncHold(ABC):
         """A forked process sees no renewals, so its `lost` proves nothing."""
         return self.lost.is_set() and not (self._guarding is not None and self._guarding.home.is_forked)
 
-    def _warn_if_lost(self) -> None:
-        """For the end of a block."""
-        if self._is_known_lost():
-            logger().warning(
-                "%r was lost before its block ended, so another holder may have run meanwhile: "
-                "fence writes with is_held, and check lost.is_set() in long work",
-                self._key,
-            )
+    async def _raise_if_lost(self) -> None:
+        """For the end of a block that has raised nothing itself. Call it before `_end`, which sets `lost`."""
+        if self._guarding is None or self._guarding.home.is_forked:
+            return
+        if self.lost.is_set() or await self._is_key_gone():
+            raise LeaseLost(f"{self._key!r} was lost before its block ended: another holder may have run meanwhile")
+
+    async def _is_key_gone(self) -> bool:
+        """Ask the cluster, because the watch begins late and may lag. Without an answer, `lost` alone decides."""
+        seconds = min(LAST_LOOK_SECONDS, max(self.lost.expires_at - monotonic(), 0.0))
+        try:
+            async with self._keeper.block:
+                rpc_client = borrow_rpc(self._keeper.client)
+                found = await rpc_client.call(method.KV_RANGE, range_request(self._key, keys_only=True), seconds)
+        except EtcdError:
+            return False
+        return not found.kvs or found.kvs[0].create_revision > self._revision
 
     async def _is_displaced(self) -> bool:
         """Return whether its key does not count, although it may exist."""

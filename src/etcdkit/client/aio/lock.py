@@ -40,6 +40,7 @@ class AsyncLock:
 
     `revision` grows from holder to holder: a storage that refuses smaller numbers is safe from a holder that
     was paused. `lost` is set when the lock may have gone to another client, for example after a cut connection.
+    Then the end of the block raises LeaseLost, unless the block has raised an exception of its own.
     """
 
     def __init__(self, client: AsyncStore, name: Text, ttl: int, timeout: float | None, value: Text = b"") -> None:
@@ -85,10 +86,10 @@ class AsyncLock:
         self._block_caller = caller
         return self
 
-    async def __aexit__(self, *exc_info: object) -> None:
+    async def __aexit__(self, kind: type[BaseException] | None = None, *details: object) -> None:
         try:
-            if self._is_locked:
-                self._hold._warn_if_lost()
+            if self._is_locked and kind is None:
+                await self._hold._raise_if_lost()
         finally:
             await self.release()
 

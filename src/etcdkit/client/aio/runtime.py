@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from math import inf
 from time import monotonic
-from typing import BinaryIO, Final, Literal, TypeAlias, TypeVar
+from typing import BinaryIO, Final, TypeAlias, TypeVar
 from weakref import WeakKeyDictionary
 
 from etcdkit.base.errors import EtcdError
@@ -115,9 +115,8 @@ class AsyncFlag(asyncio.Event):
     def clear(self) -> None:
         self._is_set = False
 
-    async def wait(self) -> Literal[True]:
-        await self.wait_for(None)
-        return True
+    async def wait(self, timeout: float | None = None) -> bool:  # type: ignore[override]  # as in threading.Event
+        return await self.wait_for(timeout)
 
     async def wait_for(self, seconds: float | None) -> bool:
         """Wait at most that long (None: no limit); return whether it is set."""
@@ -156,6 +155,11 @@ class AsyncHome:
     def is_here(self) -> bool:
         """Whether the caller may use its connections."""
         return not self.is_forked and _find_loop() is self._loop
+
+    @property
+    def stands_still(self) -> bool:
+        """Whether its background work does not run now."""
+        return not self._loop.is_running()
 
     def call(self, callback: Callable[[], object]) -> None:
         """Call it there, now or soon; not at all if that place is gone."""

@@ -40,6 +40,7 @@ class AsyncSemaphore:
     ```
 
     As with Python's own semaphores, one object can be used again and shared: each block has a slot of its own.
+    If that slot was lost, the end of the block raises LeaseLost.
     """
 
     def __init__(self, client: AsyncStore, name: Text, limit: int, ttl: int, timeout: float | None) -> None:
@@ -73,9 +74,9 @@ class AsyncSemaphore:
             raise RuntimeError("the caller is in the blocks of all slots of the semaphore: leave one first")
         return await self._take(self._of_blocks, self._timeout, sys._getframe(1))
 
-    async def __aexit__(self, *exc_info: object) -> None:
+    async def __aexit__(self, kind: type[BaseException] | None = None, *details: object) -> None:
         # Only the frame tells which block ends: those of generators end in any order, and in any thread.
-        await self._give(self._of_blocks, sys._getframe(1))
+        await self._give(self._of_blocks, sys._getframe(1), reports_loss=kind is None)
 
     async def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
         """Wait for a slot; return whether it was taken. Without `timeout`, that of `client.semaphore` applies.
@@ -121,7 +122,7 @@ class AsyncSemaphore:
             raise
         return slot
 
-    async def _give(self, slots: list[AsyncSlot], frame: object = None) -> None:
+    async def _give(self, slots: list[AsyncSlot], frame: object = None, *, reports_loss: bool = False) -> None:
         """End the newest slot of that frame, or else of the caller; if another thread or task took it, the oldest."""
         slot = None
         try:
@@ -131,9 +132,11 @@ class AsyncSemaphore:
                 of_frame = [each for each in slots if frame is not None and each._frame is frame]
                 slot = next(reversed(of_frame or _own(slots)), slots[0])
                 self._forget(slots, slot)
-            if slots is self._of_blocks:
-                slot._warn_if_lost()
-            await slot._end()
+            try:
+                if reports_loss:
+                    await slot._raise_if_lost()
+            finally:
+                await slot._end()
         except INTERRUPTS:
             if slot is not None:
                 self._forget(slots, slot)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from typing import TypeVar
 
 from etcdkit.base.reprs import describe
@@ -42,8 +41,7 @@ class AsyncTxn:
         return describe(self, when=list(self._conditions), then=list(self._then), otherwise=list(self._otherwise))
 
     def __bool__(self) -> bool:
-        warnings.warn("a transaction is always true: call commit() to send it and get its result", stacklevel=2)
-        return True
+        raise TypeError("a transaction is neither true nor false: call commit() to send it and get its result")
 
     def when(self, *conditions: Condition) -> AsyncTxn:
         """Add conditions; all of them must hold.

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from contextlib import closing
+from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
@@ -30,7 +31,7 @@ from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lease import RETRY_SECONDS, Lease
 from etcdkit.client.sync.runtime import Background, Flag, Home
-from etcdkit.client.sync.store import Store
+from etcdkit.client.sync.store import Store, borrow_rpc
 from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
@@ -41,6 +42,8 @@ WATCH_AFTER_SECONDS: Final = 0.2
 ATTEMPT_SECONDS_MIN: Final = 1.0
 # A caller that gives up waits so long for the removal of its key.
 GIVE_UP_SECONDS: Final = 1.0
+# The end of a block waits so long to learn whether its key still exists: enough to ask a second member.
+LAST_LOOK_SECONDS: Final = 2.0
 
 
 def attempt_seconds(ttl: int) -> float:
@@ -87,14 +90,23 @@ class Hold(ABC):
         """A forked process sees no renewals, so its `lost` proves nothing."""
         return self.lost.is_set() and not (self._guarding is not None and self._guarding.home.is_forked)
 
-    def _warn_if_lost(self) -> None:
-        """For the end of a block."""
-        if self._is_known_lost():
-            logger().warning(
-                "%r was lost before its block ended, so another holder may have run meanwhile: "
-                "fence writes with is_held, and check lost.is_set() in long work",
-                self._key,
-            )
+    def _raise_if_lost(self) -> None:
+        """For the end of a block that has raised nothing itself. Call it before `_end`, which sets `lost`."""
+        if self._guarding is None or self._guarding.home.is_forked:
+            return
+        if self.lost.is_set() or self._is_key_gone():
+            raise LeaseLost(f"{self._key!r} was lost before its block ended: another holder may have run meanwhile")
+
+    def _is_key_gone(self) -> bool:
+        """Ask the cluster, because the watch begins late and may lag. Without an answer, `lost` alone decides."""
+        seconds = min(LAST_LOOK_SECONDS, max(self.lost.expires_at - monotonic(), 0.0))
+        try:
+            with self._keeper.block:
+                rpc_client = borrow_rpc(self._keeper.client)
+                found = rpc_client.call(method.KV_RANGE, range_request(self._key, keys_only=True), seconds)
+        except EtcdError:
+            return False
+        return not found.kvs or found.kvs[0].create_revision > self._revision
 
     def _is_displaced(self) -> bool:
         """Return whether its key does not count, although it may exist."""

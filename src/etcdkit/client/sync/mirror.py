@@ -10,8 +10,9 @@ Rules
     error, all keys are read again, and `on_change` gets the difference as one step.
   * That comparison follows the start of the stream. Before it, the cluster could be replaced between the two.
   * In a forked process it resumes at the first read, and no earlier: in a child that only uses the client, `on_change`
-    would repeat the parent's work. Readers wait until it has caught up. One that cannot wait, or that reads after the
-    client's `close`, gets the last state, and a warning is logged.
+    would repeat the parent's work. Readers wait until it has caught up, if they can.
+  * A read raises if nothing keeps the copy current: it is closed, or has not caught up after a fork. During an outage
+    it is still followed, so a read gets the last state.
 """
 
 from __future__ import annotations
@@ -58,12 +59,14 @@ CATCH_UP_SECONDS: Final = 5.0
 # The background waits as long for a page of keys, so that an outage shows even with a long client timeout. Each
 # failure doubles that up to this limit, for slow links.
 PAGE_SECONDS_MAX: Final = 80.0
-ENDED_TEXT: Final = "the mirror is closed: it shows its last state until it is entered again"
-CLOSED_ADVICE: Final = (
-    "its client was closed, by close() or at the end of `with client`. "
+ENDED_TEXT: Final = "the mirror is closed: read it in its block, or keep the result of snapshot()"
+CLIENT_CLOSED_TEXT: Final = (
+    "the mirror is closed: its client was closed, by close() or at the end of `with client`. "
     "Keep a block of the client open around that of the mirror"
 )
-BEHIND_ADVICE: Final = "it has not caught up in this process or event loop. It is current when its `error` is None"
+BEHIND_TEXT: Final = (
+    "the mirror has not caught up in this process or event loop. Its wait() returns when it has caught up"
+)
 
 
 class _OtherHistory(Exception):
@@ -79,6 +82,7 @@ class Mirror(Mapping[str, KeyValue]):
     ```
 
     All changes up to `revision` are in it. `error` says why it is not kept current now; then it shows its last state.
+    A read raises Closed after its block or the client's `close`, and Unreachable until it has caught up after a fork.
     It may change between two reads: `snapshot()`, `items()` and `values()` give all keys at one revision.
     """
 
@@ -94,13 +98,13 @@ class Mirror(Mapping[str, KeyValue]):
         self._found: dict[str, KeyValue] = {}
         self._changed = Flag()  # is set and replaced whenever `revision` or `error` changes
         self._following: Background | None = None
+        self._stopping: Background | None = None  # that of the last block, whose `on_change` may still run
         self._watcher: Watcher | None = None
         self._error: EtcdError | None = None
         self._current_at = 0.0
         self._page_seconds = CATCH_UP_SECONDS
         self._resuming: dict[int, threading.RLock] = {}  # by process id: the parent's may be held for ever
         self._catching_up: Flag | None = None  # until a resumed mirror is current; set when readers stop waiting
-        self._warnings: dict[tuple[int, str], object] = {}  # those of this block, by process id and text
         self.revision = 0
 
     def __repr__(self) -> str:
@@ -120,7 +124,7 @@ class Mirror(Mapping[str, KeyValue]):
             with self._guard:
                 self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
             self._current_at = monotonic()
-            self._catching_up, self._warnings = None, {}
+            self._catching_up = None
             self._start()
         except BaseException:
             self._close_watch()  # which also ends the background
@@ -131,9 +135,9 @@ class Mirror(Mapping[str, KeyValue]):
 
     def __exit__(self, *exc_info: object) -> None:
         error = self._error or self._find_staleness()
-        following, self._following = self._following, None
-        if following is None:
+        if (following := self._following) is None:
             return
+        self._stopping, self._following = following, None
         try:
             if following.home.is_forked:
                 self._guard = threading.RLock()
@@ -221,7 +225,7 @@ class Mirror(Mapping[str, KeyValue]):
         while True:
             self._keep_following()
             with self._guard:
-                if self.revision >= revision:
+                if self.revision >= revision and self._catching_up is None:
                     return
                 changed, error, following = self._changed, self._error, self._following
             if following is None or isinstance(error, Closed):
@@ -236,21 +240,17 @@ class Mirror(Mapping[str, KeyValue]):
                 pause = min(2 * pause, ASK_SECONDS_MAX)
 
     def _reading(self) -> threading.RLock:
-        """Return the guard, once the mirror is current or has said that it is not."""
+        """Return the guard. Raise Closed or Unreachable if nothing keeps the mirror current."""
         self._keep_following()
         self._wait_caught_up()
-        if (following := self._following) is not None:
-            if self._scope.is_closed:
-                if not following.is_caller:  # `on_change` may still run during a regular shutdown
-                    self._warn_once(CLOSED_ADVICE)
-            elif self._catching_up is not None:
-                self._warn_once(BEHIND_ADVICE)
+        following = self._following
+        if following is None or self._scope.is_closed:
+            last = following or self._stopping
+            if last is None or not last.is_caller:  # `on_change` may still run during a regular shutdown
+                raise Closed(ENDED_TEXT if following is None else CLIENT_CLOSED_TEXT)
+        elif self._catching_up is not None:
+            raise Unreachable(BEHIND_TEXT)
         return self._guard
-
-    def _warn_once(self, advice: str) -> None:
-        ticket = object()
-        if self._warnings.setdefault((os.getpid(), advice), ticket) is ticket:
-            logger().warning("the mirror of %r may show old values: %s", self._prefix, advice)
 
     def _wait_caught_up(self) -> None:
         catching_up, following = self._catching_up, self._following

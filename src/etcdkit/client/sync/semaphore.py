@@ -41,6 +41,7 @@ class Semaphore:
     ```
 
     As with Python's own semaphores, one object can be used again and shared: each block has a slot of its own.
+    If that slot was lost, the end of the block raises LeaseLost.
     """
 
     def __init__(self, client: Store, name: Text, limit: int, ttl: int, timeout: float | None) -> None:
@@ -74,9 +75,9 @@ class Semaphore:
             raise RuntimeError("the caller is in the blocks of all slots of the semaphore: leave one first")
         return self._take(self._of_blocks, self._timeout, sys._getframe(1))
 
-    def __exit__(self, *exc_info: object) -> None:
+    def __exit__(self, kind: type[BaseException] | None = None, *details: object) -> None:
         # Only the frame tells which block ends: those of generators end in any order, and in any thread.
-        self._give(self._of_blocks, sys._getframe(1))
+        self._give(self._of_blocks, sys._getframe(1), reports_loss=kind is None)
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
         """Wait for a slot; return whether it was taken. Without `timeout`, that of `client.semaphore` applies.
@@ -122,7 +123,7 @@ class Semaphore:
             raise
         return slot
 
-    def _give(self, slots: list[Slot], frame: object = None) -> None:
+    def _give(self, slots: list[Slot], frame: object = None, *, reports_loss: bool = False) -> None:
         """End the newest slot of that frame, or else of the caller; if another thread or task took it, the oldest."""
         slot = None
         try:
@@ -132,9 +133,11 @@ class Semaphore:
                 of_frame = [each for each in slots if frame is not None and each._frame is frame]
                 slot = next(reversed(of_frame or _own(slots)), slots[0])
                 self._forget(slots, slot)
-            if slots is self._of_blocks:
-                slot._warn_if_lost()
-            slot._end()
+            try:
+                if reports_loss:
+                    slot._raise_if_lost()
+            finally:
+                slot._end()
         except INTERRUPTS:
             if slot is not None:
                 self._forget(slots, slot)

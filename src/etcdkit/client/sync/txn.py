@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import warnings
 from typing import TypeVar
 
 from etcdkit.base.reprs import describe
@@ -43,8 +42,7 @@ class Txn:
         return describe(self, when=list(self._conditions), then=list(self._then), otherwise=list(self._otherwise))
 
     def __bool__(self) -> bool:
-        warnings.warn("a transaction is always true: call commit() to send it and get its result", stacklevel=2)
-        return True
+        raise TypeError("a transaction is neither true nor false: call commit() to send it and get its result")
 
     def when(self, *conditions: Condition) -> Txn:
         """Add conditions; all of them must hold.
