@@ -7,6 +7,9 @@ as in etcd.
 
 Rules
   * The limit on bodies is that of HTTP/1.1; a longer one gets status 413.
+  * A response ends only after its request: an earlier end resets the stream, and curl 7.88 then drops the response. An
+    error even begins only then, or curl would cut its body short, which HTTP/2 forbids. Meanwhile the rest of the body
+    is discarded, within limits.
   * The application waits while the client does not read; the client's window closes while the application does not
     read.
   * An exception in the application is a bug here: status 500, and the loop's exception handler gets it.
@@ -16,13 +19,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, MutableMapping
+from contextlib import suppress
 from typing import Any, Final
 from urllib.parse import unquote_to_bytes
 
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.grpc.server import GrpcServer
-from etcdkit.transport.http1.plain import BODY_BYTES_MAX, http_date
+from etcdkit.transport.http1.plain import BODY_BYTES_MAX, BODY_TOO_LARGE_TEXT, http_date
 from etcdkit.transport.http2.server import Session, Stream
 
 Event = MutableMapping[str, Any]
@@ -33,6 +37,10 @@ AsgiApp = Callable[
 # Header fields of an HTTP/1.1 connection, which HTTP/2 does not have. `date` is added here.
 DROPPED_FIELDS: Final = frozenset({b"connection", b"keep-alive", b"transfer-encoding", b"upgrade", b"date"})
 INTERNAL_ERROR: Final = 2
+# A response waits so long for a client that sends no more of its body.
+LINGER_SECONDS: Final = 1.0
+# So much is discarded beyond the limit on bodies. After that, the window stays closed.
+DISCARDED_BYTES_MAX: Final = 28 * 1024 * 1024
 
 
 class BridgedGrpc:
@@ -118,6 +126,8 @@ class _Exchange:
         self._body: list[bytes] = []  # Invariant: at most one window's worth, because reading pauses.
         self._body_bytes = 0
         self._has_ended = self._is_lost = self._is_started = self._is_finished = False
+        self._is_uploading, self._is_discarding = True, False
+        self._lingering: asyncio.TimerHandle | None = None  # from the end of the response to that of the request
         self._changed = asyncio.Event()
         self._drained = asyncio.Event()
         self.flow: HttpFlow | None = None
@@ -149,19 +159,20 @@ class _Exchange:
 
     def on_message(self, message: bytes, /) -> None:
         self._body_bytes += len(message)
-        if self._body_bytes > self._body_bytes_max:
-            self._refuse(b"413")
-            return
-        self._body.append(message)
-        self._call.pause_reading()
+        if not self._is_discarding:
+            self._body.append(message)
+        if not self._is_discarding or self._is_endless():
+            self._call.pause_reading()
         self._changed.set()
 
     def on_end(self) -> None:
-        self._has_ended = True
+        self._has_ended, self._is_uploading = True, False
         self._changed.set()
+        self._stop_lingering()
 
     def on_close(self, error: int, /) -> None:
         self._is_lost = True
+        self._stop_lingering()
         self._changed.set()
         self._drained.set()
         if error and self.task is not None:
@@ -173,17 +184,20 @@ class _Exchange:
     # -- called by the application
 
     async def receive(self) -> Event:
-        while not (self._body or self._has_ended or self._is_lost):
+        while not (self._body or self._has_ended or self._is_finished or self._is_lost):
             self._changed.clear()
             await self._changed.wait()
+        if self._body and self._body_bytes > self._body_bytes_max:
+            await self._wait_discarded()
+            self._refuse(b"413", BODY_TOO_LARGE_TEXT)
         if self._body:
             body, self._body = b"".join(self._body), []
             self._call.resume_reading()
             return {"type": "http.request", "body": body, "more_body": True}
-        if self._has_ended and not self._is_finished and not self._is_lost:
+        if self._has_ended and not self._is_discarding and not self._is_finished and not self._is_lost:
             self._has_ended = False
             return {"type": "http.request", "body": b"", "more_body": False}
-        while not self._is_lost:
+        while not (self._is_finished or self._is_lost):
             self._changed.clear()
             await self._changed.wait()
         return {"type": "http.disconnect"}
@@ -194,6 +208,8 @@ class _Exchange:
         if event["type"] == "http.response.start":
             fields = [(bytes(name).lower(), bytes(value)) for name, value in event.get("headers", ())]
             kept = [field for field in fields if field[0] not in DROPPED_FIELDS]
+            if event["status"] >= 300:
+                await self._wait_discarded()
             self._start(str(event["status"]).encode(), kept)
             return
         body = bytes(event.get("body", b""))
@@ -213,7 +229,36 @@ class _Exchange:
             self.fail()
             return
         self._is_finished = True
-        self._call.finish()
+        self._changed.set()
+        if self._is_uploading:
+            self._discard()
+            self._lingering = asyncio.get_running_loop().call_later(LINGER_SECONDS, self._stop_lingering)
+        else:
+            self._call.finish()
+
+    def _discard(self) -> None:
+        self._is_discarding = True
+        self._body.clear()
+        self._call.resume_reading()
+
+    def _is_endless(self) -> bool:
+        return self._body_bytes > self._body_bytes_max + DISCARDED_BYTES_MAX
+
+    async def _wait_discarded(self) -> None:
+        """Drop the rest of the body. Return at its end, or at a limit."""
+        self._discard()
+        with suppress(TimeoutError):
+            while self._is_uploading and not (self._is_lost or self._is_endless()):
+                self._changed.clear()
+                async with asyncio.timeout(LINGER_SECONDS):
+                    await self._changed.wait()
+
+    def _stop_lingering(self) -> None:
+        lingering, self._lingering = self._lingering, None
+        if lingering is not None:
+            lingering.cancel()
+            if not self._is_lost:
+                self._call.finish()
 
     def abort(self) -> None:
         """Reset the stream, and end the application now: the reset cannot leave while the socket is full."""
@@ -222,16 +267,17 @@ class _Exchange:
 
     def fail(self) -> None:
         """The application failed: send status 500, or reset a response that has begun."""
-        if self._is_started:
-            self._call.reset(INTERNAL_ERROR)
-        else:
+        if not self._is_finished:
             self._refuse(b"500")
 
-    def _refuse(self, status: bytes) -> None:
-        if not self._is_started and not self._is_lost:
-            self._start(status, [(b"content-length", b"0")])
-            self._is_finished = True
-            self._call.finish()
+    def _refuse(self, status: bytes, text: bytes = b"") -> None:
+        if self._is_started:
+            self._call.reset(INTERNAL_ERROR)
+        elif not self._is_lost:
+            self._start(status, [(b"content-length", b"%d" % len(text))])
+            if text and self._method != "HEAD":
+                self._call.write(text)
+            self.end()
 
     def _start(self, status: bytes, fields: list[tuple[bytes, bytes]]) -> None:
         self._is_started = True

@@ -25,6 +25,9 @@ LARGE = bytes(range(256)) * 4096  # 1 MiB
 async def application(scope: Any, receive: Any, send: Any) -> None:
     if scope["path"] == "/broken":
         raise ValueError("broken")
+    if scope["path"] == "/early":
+        await send({"type": "http.response.start", "status": int(scope["query_string"])})
+        return await send({"type": "http.response.body", "body": b"early "})
     body = b""
     while True:
         event = await receive()
@@ -102,7 +105,26 @@ def test_a_body_that_is_too_long(tmp_path: Path) -> None:
     upload = tmp_path / "upload"
     upload.write_bytes(LARGE * 5)
 
-    assert LARGE not in curl(tmp_path, "/echo", "-i", "--data-binary", f"@{upload}").stdout
+    done = curl(tmp_path, "/echo", "-w", "%{http_code}", "--data-binary", f"@{upload}")
+
+    assert done.stdout == b"request body is too large\n413"
+
+
+@pytest.mark.parametrize("status", [200, 404])
+@pytest.mark.parametrize("size", [100_000, 3_000_000])
+def test_a_response_before_the_end_of_the_body_arrives(tmp_path, status, size):
+    upload = tmp_path / "upload"
+    upload.write_bytes(bytes(size))
+
+    done = curl(tmp_path, f"/early?{status}", "-w", "%{http_code}", "--data-binary", f"@{upload}")
+
+    assert (done.returncode, done.stdout) == (0, b"early %d" % status), done.stderr
+
+
+def test_an_endless_body_is_not_read_for_ever(tmp_path):
+    done = curl(tmp_path, "/early?200", "-w", " %{size_upload}", "-T", "/dev/zero")
+
+    assert int(done.stdout.split()[-1]) < 128 * len(LARGE)
 
 
 def test_head_has_no_body(tmp_path: Path) -> None:

@@ -19,6 +19,7 @@ from typing import ClassVar, Final, Protocol
 
 # Limit for the body of every HTTP request: the largest gRPC message (2 MiB) as base64 inside JSON.
 BODY_BYTES_MAX: Final = 4 * 1024 * 1024
+BODY_TOO_LARGE_TEXT: Final = b"request body is too large\n"
 
 # Paths that Go's mux would redirect (`//`, `/./`) are not plain.
 _FIRST_LINE: Final = re.compile(

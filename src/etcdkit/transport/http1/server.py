@@ -44,7 +44,15 @@ from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.gil import yield_to_threads
 from etcdkit.transport.http1.gathered import CHUNK_REST_KEY, GATHERED_BYTES_MAX, Gathered
-from etcdkit.transport.http1.plain import BODY_BYTES_MAX, PlainFront, PlainReader, PlainReply, PlainService, http_date
+from etcdkit.transport.http1.plain import (
+    BODY_BYTES_MAX,
+    BODY_TOO_LARGE_TEXT,
+    PlainFront,
+    PlainReader,
+    PlainReply,
+    PlainService,
+    http_date,
+)
 from etcdkit.transport.http1.request_line import is_escaped_well, mend_first_line
 
 HEAD_BYTES_MAX: Final = 64 * 1024
@@ -63,7 +71,8 @@ HALF_CLOSED_SECONDS: Final = 1.0
 ANSWERS: Final = {
     400: b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 15\r\n\r\n400 Bad Request",
     408: b"HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
-    413: b"HTTP/1.1 413 Request Entity Too Large\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
+    413: b"HTTP/1.1 413 Request Entity Too Large\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s"
+    % (len(BODY_TOO_LARGE_TEXT), BODY_TOO_LARGE_TEXT),
     431: b"HTTP/1.1 431 Request Header Fields Too Large\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
 }
 
