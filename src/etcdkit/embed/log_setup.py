@@ -63,6 +63,8 @@ def _load_rotation(text: str) -> dict[str, Any]:
     except ValueError:
         reason = "unexpected end of JSON input" if not text.strip() else _first_fault(text)
         raise ConfigError(f"improperly formatted log rotation config: {reason}") from None
+    except RecursionError:
+        raise ConfigError("improperly formatted log rotation config: exceeded max depth") from None
     if not isinstance(settings, dict):
         kind = "array" if isinstance(settings, list) else _KINDS.get(type(settings), "object")
         raise ConfigError(

@@ -43,6 +43,12 @@ _UINT64_MAX: Final = (1 << 64) - 1
 # Go's JSON writes smaller numbers without an exponent, so they can be integers.
 _EXPONENT_FROM: Final = 1e21
 
+# A configuration has a hundred keys, in two levels. Aliases let a small file stand for billions.
+VALUES_MAX: Final = 100_000
+DEPTH_MAX: Final = 100
+# A long text counts as several values.
+_CHARACTERS_PER_VALUE: Final = 100
+
 _PLAIN: Final = "!plain"
 _MERGE: Final = "tag:yaml.org,2002:merge"
 _SCALARS: Final = ("bool", "int", "float", "null", "timestamp")
@@ -68,6 +74,7 @@ for _tag in (_PLAIN, _MERGE, *(f"tag:yaml.org,2002:{name}" for name in _SCALARS)
 
 def load_document(text: str) -> Any:
     """Return the document as JSON values. Raise ValueError with the text of Go's libraries."""
+    _check_size(text)
     try:
         loader = GoLoader(text)
         try:
@@ -78,6 +85,34 @@ def load_document(text: str) -> Any:
         raise ValueError(f"yaml: {_place(error)}{error.problem}") from None
     except yaml.YAMLError as error:
         raise ValueError(f"yaml: {error}") from None
+
+
+def _check_size(text: str) -> None:
+    """Raise ValueError if the documents, with their aliases expanded, exceed the limits. This builds no value."""
+    count = 0
+    sizes: dict[str | None, int] = {}  # by anchor
+    unfinished: list[tuple[str | None, int]] = []  # of each open map or list: its anchor, and the count before it
+    with suppress(yaml.YAMLError):  # the loader reports it, if it is in the first document
+        for event in yaml.parse(text, Loader=GoLoader):
+            if isinstance(event, yaml.AliasEvent):
+                if any(anchor == event.anchor for anchor, _ in unfinished):
+                    raise ValueError(f"yaml: anchor '{event.anchor}' value contains itself")
+                count += sizes.get(event.anchor, 1)
+            elif isinstance(event, yaml.CollectionStartEvent):
+                unfinished.append((event.anchor, count))
+                count += 1
+            elif isinstance(event, yaml.CollectionEndEvent):
+                anchor, before = unfinished.pop()
+                sizes[anchor] = count - before
+            elif isinstance(event, yaml.ScalarEvent):
+                sizes[event.anchor] = size = 1 + len(event.value) // _CHARACTERS_PER_VALUE
+                count += size
+            if count > VALUES_MAX:
+                raise ValueError(
+                    f"yaml: document is too large or contains excessive aliasing: over {VALUES_MAX} values"
+                )
+            if len(unfinished) > DEPTH_MAX:
+                raise ValueError(f"yaml: exceeded max depth of {DEPTH_MAX}")
 
 
 def find_dropped_keys(text: str) -> Iterator[tuple[str, object, int]]:

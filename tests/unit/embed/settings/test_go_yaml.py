@@ -74,3 +74,26 @@ def test_maps_may_be_merged_and_the_first_document_counts() -> None:
 
 def test_a_merge_overrides_the_keys_above_it() -> None:
     assert load_document("{a: 1, <<: [{a: 2, b: 2}, {a: 3}], b: 4}") == {"a": 2, "b": 4}
+
+
+KEYS = ",".join(f"k{number}: 1" for number in range(5000))
+TOO_COSTLY = {
+    "merges": (f"b: &b {{{KEYS}}}\nc: {{{'<<: *b,' * 5000}}}", "excessive aliasing"),
+    "in a later document": (f"a: 1\n---\nb: &b {{{KEYS}}}\nc: {{{'<<: *b,' * 5000}}}", "excessive aliasing"),
+    "doubling": ("a0: &a0 [1]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(60)), "aliasing"),
+    "a long text": (f"a: &a {'x' * 500_000}\nb: [{'*a,' * 5000}]", "excessive aliasing"),
+    "itself": (f"a: &a {{x: 1, {'<<: *a,' * 60}}}", "anchor 'a' value contains itself"),
+    "depth": ("[" * 500_000, "exceeded max"),
+    "depth of blocks": ("- " * 200, "exceeded max depth of 100"),
+}
+
+
+@pytest.mark.parametrize("name", TOO_COSTLY)
+def test_a_small_file_cannot_stand_for_a_huge_one(name):
+    text, error = TOO_COSTLY[name]
+    with pytest.raises(ValueError, match=error):
+        load_document(text)
+
+
+def test_a_few_merges_of_a_large_map_are_read():
+    assert len(load_document(f"b: &b {{{KEYS}}}\nc: {{<<: *b, <<: *b}}")["c"]) == 5000
