@@ -12,6 +12,7 @@ This file is also the build backend: that of setuptools, except that it asks onl
 
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -26,6 +27,9 @@ from setuptools.command.build_ext import build_ext
 BUILDING = {"build", "build_ext", "bdist_wheel", "editable_wheel", "develop", "install"}
 # Each header that is needed, and Debian's package for it; stdlib.h stands for the C library.
 HEADERS = {"stdlib.h": "libc6-dev", "Python.h": "python3-dev", "nghttp2/nghttp2.h": "libnghttp2-dev"}
+# The binding needs this function. It came with 1.61, and distributions have added it to older versions.
+NGHTTP2_PROBE = "#include <nghttp2/nghttp2.h>\nvoid *probe = nghttp2_option_set_max_continuations;\n"
+WHEEL_FOLDER = Path("build/wheel")
 # The compiler of macOS does not look where Homebrew (on Apple silicon and on Intel) and MacPorts install.
 MACOS_PREFIXES = [os.environ.get("HOMEBREW_PREFIX") or "/opt/homebrew", "/usr/local", "/opt/local"]
 
@@ -42,7 +46,7 @@ def find_missing_packages() -> list[str]:
     """Return what this machine lacks to compile."""
     words = [os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc", os.environ.get("CPPFLAGS", "")]
     words += [f"-I{shlex.quote(folder)}" for folder in [sysconfig.get_path("include"), *nghttp2_folders("include")]]
-    words += [os.environ.get("CFLAGS", ""), "-E -x c -"]
+    words += [os.environ.get("CFLAGS", ""), "-fsyntax-only -x c -"]
 
     def finds(code: str) -> bool:
         try:
@@ -52,7 +56,8 @@ def find_missing_packages() -> list[str]:
 
     if not finds(""):
         return ["gcc", *HEADERS.values()]
-    return [package for header, package in HEADERS.items() if not finds(f"#include <{header}>\n")]
+    missing = [package for header, package in HEADERS.items() if not finds(f"#include <{header}>\n")]
+    return missing or ([] if finds(NGHTTP2_PROBE) else ["libnghttp2-dev (1.61 or later)"])
 
 
 def wants_extensions() -> bool:
@@ -117,6 +122,15 @@ def make_extensions() -> list[Extension]:
     return extensions + compiled
 
 
+def prepare_build_folder() -> str:
+    """Empty it for a wheel, which gets all its files: Python prefers an old compiled module to the new source."""
+    if "bdist_wheel" not in sys.argv:
+        return "build"
+    if WHEEL_FOLDER.exists():
+        shutil.rmtree(WHEEL_FOLDER)
+    return str(WHEEL_FOLDER)
+
+
 class BuildChanged(build_ext):
     """Compiles only the C files that have changed, on all cores. Setuptools would compile all files of an extension."""
 
@@ -168,5 +182,5 @@ if __name__ == "__main__":
     setup(
         ext_modules=make_extensions() if should_compile() else [],
         cmdclass={"build_ext": BuildChanged},
-        options={"build_ext": {"parallel": os.cpu_count() or 1}},
+        options={"build": {"build_base": prepare_build_folder()}, "build_ext": {"parallel": os.cpu_count() or 1}},
     )

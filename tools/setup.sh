@@ -36,12 +36,13 @@ install_packages() {
 }
 
 # The same compiler and headers as in setup.py. As in a Makefile, the flags may contain quotes.
-compiles() { echo "$1" | eval "$compiler ${CPPFLAGS:-} -I\"\$python_headers\" ${CFLAGS:-} -E -x c -" >/dev/null 2>&1; }
+compiles() { echo "$1" | eval "$compiler ${CPPFLAGS:-} -I\"\$python_headers\" ${CFLAGS:-} -fsyntax-only -x c -" >/dev/null 2>&1; }
 list_missing_for_build() {
   if compiles ""; then
     compiles "#include <stdlib.h>" || printf ' libc6-dev'
     compiles "#include <Python.h>" || printf ' python3-dev'
-    compiles "#include <nghttp2/nghttp2.h>" || printf ' libnghttp2-dev'
+    compiles $'#include <nghttp2/nghttp2.h>\nvoid *probe = nghttp2_option_set_max_continuations;' ||
+      printf ' libnghttp2-dev'
   else
     printf ' gcc libc6-dev python3-dev libnghttp2-dev'
   fi

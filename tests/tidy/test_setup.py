@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import tomllib
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -214,7 +215,7 @@ def test_a_mistyped_python_is_named(run_script):
 @pytest.mark.needs("cc")
 def test_headers_are_looked_for_with_cppflags(run_script, tmp_path):
     (tmp_path / "my headers/nghttp2").mkdir(parents=True)
-    (tmp_path / "my headers/nghttp2/nghttp2.h").touch()
+    (tmp_path / "my headers/nghttp2/nghttp2.h").write_text("void nghttp2_option_set_max_continuations();")
 
     done = run_script("run", CC=shutil.which("cc"), CPPFLAGS=f"-nostdinc -I'{tmp_path}/my headers'")
 
@@ -283,6 +284,26 @@ def test_who_cannot_compile_is_told_what_is_missing(tmp_path: Path) -> None:
     compiler.write_text("#!/bin/sh\n! grep -q nghttp2\n")
     compiler.chmod(0o755)
     assert build(str(compiler)) == f"{text}libnghttp2-dev\n"
+    compiler.write_text("#!/bin/sh\n! grep -q set_max_continuations\n")
+    assert build(str(compiler)) == f"{text}libnghttp2-dev (1.61 or later)\n"
+
+
+def test_a_wheel_has_nothing_of_earlier_builds(tmp_path):
+    shutil.copy(REPOSITORY / "setup.py", tmp_path)
+    (tmp_path / "pyproject.toml").write_text('[project]\nname = "toy"\nversion = "1"\n')
+    (tmp_path / "src/toy").mkdir(parents=True)
+
+    def build(module):
+        (tmp_path / "src/toy" / module).touch()
+        command = [sys.executable, "-c", "import setup; setup.build_wheel('dist')"]
+        variables = os.environ | {"ETCDKIT_NO_EXTENSIONS": "1"}
+        subprocess.run(command, cwd=tmp_path, env=variables, check=True, capture_output=True)
+        (tmp_path / "src/toy" / module).unlink()
+        with zipfile.ZipFile(next((tmp_path / "dist").iterdir())) as wheel:
+            return [name for name in wheel.namelist() if name.startswith("toy/")]
+
+    assert build("old.py") == ["toy/old.py"]
+    assert build("new.py") == ["toy/new.py"]
 
 
 def test_on_macos_the_compiler_is_told_where_homebrew_has_libnghttp2(tmp_path, monkeypatch):
