@@ -99,10 +99,7 @@ def test_a_wheel_runs_where_nothing_is_installed(wheel: Path, tmp_path: Path) ->
     assert printed[0].endswith(wheel.name.split("-")[1])
     ctl, advice, code, on_real_etcd, on_ours, member, compiled, utl, portable = printed[5:]
     assert ctl.startswith("etcdctl version: ")
-    assert (advice, code) == (
-        "etcd needs the libraries of a server: pip install '.[server]' in a checkout of etcdkit",
-        "exit code 1",
-    )
+    assert advice.startswith("etcd needs the libraries of a server: run in a checkout") and code == "exit code 1"
     assert on_real_etcd.startswith("10 passed") and on_ours.startswith("10 passed")
     assert member.startswith("etcd Version: ") and utl.startswith("etcdutl version: ")
     assert (compiled, portable) == ("etcdkit HTTP/2: nghttp2", "etcdkit HTTP/2: h2")

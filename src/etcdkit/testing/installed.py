@@ -5,14 +5,13 @@ from __future__ import annotations
 import functools
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
 from dataclasses import dataclass
 from typing import Final
 
-from etcdkit.cli.programs import lacks_server_libraries
+from etcdkit.cli.programs import TRIED_VARIABLE, lacks_server_libraries, list_on_path
 
 # Only ends a program that hangs.
 VERSION_SECONDS: Final = 60.0
@@ -32,10 +31,9 @@ def needs_another_etcd() -> bool:
 @functools.cache
 def find_on_path() -> InstalledEtcd | None:
     """Return the first `etcd` on the PATH that runs. This environment's own comes first there, and does not run."""
-    for folder in os.get_exec_path():
-        path = shutil.which("etcd", path=folder)
-        if path and (title := _read_title(path)):
-            return InstalledEtcd(os.path.abspath(path), title)
+    for path in list_on_path("etcd"):
+        if title := _read_title(path):
+            return InstalledEtcd(path, title)
     return None
 
 
@@ -43,6 +41,8 @@ def _read_title(path: str) -> str:
     """Return what the program says that it is; empty if it is no etcd, or fails."""
     # As for a member: a variable such as ETCD_VERSION would be taken for a flag.
     environment = {name: text for name, text in os.environ.items() if not name.startswith("ETCD_")}
+    # An `etcd` without its libraries must not answer for the next one.
+    environment[TRIED_VARIABLE] = os.pathsep.join(map(os.path.realpath, list_on_path("etcd")))
     try:
         with subprocess.Popen(
             [path, "--version"],

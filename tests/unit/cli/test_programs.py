@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 import tomllib
@@ -111,9 +112,32 @@ def test_the_extra_has_the_libraries_that_are_looked_for() -> None:
 def test_the_programs_of_a_server_say_what_to_install(run: Run, program: str) -> None:
     done = run(f"from etcdkit.cli.programs import {program}; {program}()", "--version")
     assert (done.returncode, done.stdout) == (1, "")
-    assert (
-        done.stderr == f"{program} needs the libraries of a server: pip install '.[server]' in a checkout of etcdkit\n"
-    )
+    assert re.fullmatch(rf"{program} needs the libraries of a server: run.* install .*\[server\]'\n", done.stderr)
+
+
+@pytest.mark.parametrize("program", ["etcd", "etcdutl"])
+def test_a_working_program_later_on_the_path_runs(run, tmp_path, program):
+    client = f"#!{sys.executable} -S\nfrom etcdkit.cli.programs import {program}\n{program}()"
+    scripts = {
+        "client": client,
+        "other-client": client,
+        "shim": f'#!/bin/sh\nexec {tmp_path}/client/{program} "$@"',
+        "broken": "#!/nonexistent",
+        "full": '#!/bin/sh\necho full "$@"; exit 7',
+    }
+    for folder, script in scripts.items():
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / program).write_text(script)
+        (tmp_path / folder / program).chmod(0o755)
+
+    def start(*folders):
+        path = ":".join(str(tmp_path / folder) for folder in folders)
+        done = run("import os, sys; os.execv(sys.argv[1], sys.argv[1:])", f"client/{program} --version", PATH=path)
+        return done.returncode, done.stdout, done.stderr.partition(":")[0]
+
+    assert start("client", "other-client", "client", "shim", "broken", "full") == (7, "full --version\n", "")
+    for folders in (("client", "other-client", "shim"), ("full", "client"), ("full",)):
+        assert start(*folders) == (1, "", f"{program} needs the libraries of a server")
 
 
 def test_other_missing_modules_are_bugs() -> None:
@@ -146,4 +170,4 @@ def test_an_embedded_member_says_what_to_install(run: Run) -> None:
     last_line = run("from etcdkit import Etcd").stderr.splitlines()[-1]
 
     message = last_line.partition(". Site initialization is disabled")[0]  # Python 3.15 adds this hint under -S
-    assert message == f"ModuleNotFoundError: etcdkit.Etcd needs the libraries of a server: {INSTALL}"
+    assert re.fullmatch(r"ModuleNotFoundError: etcdkit.Etcd needs the libraries of a server: run.*\[server\]'", message)

@@ -67,7 +67,7 @@ def test_nothing_is_left_after_the_end(tmp_path: Path, monkeypatch: pytest.Monke
 def test_our_etcd_needs_the_libraries_of_a_server(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "lmdb", None)
 
-    with pytest.raises(NotInstalled, match=r"^etcd needs the libraries of a server: pip install '\.\[server\]' in a"):
+    with pytest.raises(NotInstalled, match=r"^etcd needs the libraries of a server: run.*\[server\]"):
         EtcdServer()
     EtcdServer(executable="/usr/bin/etcd")
 
