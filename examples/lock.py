@@ -7,6 +7,7 @@ somebody else can begin.
 """
 
 import os
+import signal
 import subprocess
 import sys
 from contextlib import suppress
@@ -34,6 +35,7 @@ if __name__ == "__main__":
     try:
         sys.exit(main())
     except LeaseLost as error:
-        sys.exit(str(error))
+        print(error, file=sys.stderr)
+        sys.exit(128 + signal.SIGTERM)
     except KeyboardInterrupt:
         pass

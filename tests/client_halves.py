@@ -10,7 +10,9 @@ import functools
 import inspect
 from contextlib import asynccontextmanager
 
-from etcdkit import AsyncClient, Client
+import pytest
+
+from etcdkit import AsyncClient, Client, LeaseLost
 from tests.patience import until
 
 HALVES = {"sync": Client, "async": AsyncClient}
@@ -54,6 +56,19 @@ async def block(thing):
         await leave(thing, error)
         raise
     await leave(thing)
+
+
+@asynccontextmanager
+async def lost_block(hold):
+    """A block that loses its lock, so that its end raises."""
+    entered = await enter(hold)
+    try:
+        yield entered
+    except BaseException as error:
+        await leave(hold, error)
+        raise
+    with pytest.raises(LeaseLost, match="lost before its block ended"):
+        await leave(hold)
 
 
 async def listed(found):

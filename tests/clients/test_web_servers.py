@@ -4,6 +4,7 @@ import ast
 import json
 import os
 import re
+import shlex
 import signal
 import socket
 import subprocess
@@ -23,7 +24,7 @@ from tests.e2e.page_blocks import read_blocks
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import REPOSITORY
 
-REQUIREMENTS = ("celery==5.7.0", "fastapi==0.170.9", "flask==3.1.3", "gunicorn==27.0.1")
+REQUIREMENTS = ("celery==5.7.0", "fastapi==0.170.9", "flask==3.1.3", "gunicorn==27.0.1", "httpx==0.28.1")
 tls_server = factories.etcd_server(tls=True, scope="module")
 member = factories.etcd_env("tls_server")
 
@@ -43,7 +44,7 @@ class Application:
     def start(self, command, *sockets, program=(sys.executable, "-m")):
         with self.log.open("w") as log:
             options = {"stdout": log, "stderr": log, "pass_fds": [each.fileno() for each in sockets]}
-            words = [*program, *command.split()]
+            words = [*program, *shlex.split(command)]
             self.process = subprocess.Popen(words, cwd=self.folder, start_new_session=True, **options)
 
     def wait(self, condition):
@@ -107,6 +108,15 @@ def check_restart(application, member, client, order):
     assert not application.logged("Traceback")
 
 
+def test_the_tests_of_the_page_pass_and_leave_the_cluster_of_the_shell_alone(application, client):
+    revision = client.put("config/currency", "USD")
+
+    application.start("pytest -p no:cacheprovider")
+
+    assert application.process.wait(PATIENCE_SECONDS) == 0 and application.logged("3 passed")
+    assert client.put("last", "") == revision + 1
+
+
 def test_fastapi(application, member, client, listener):
     application.start(f"uvicorn api:app --fd {listener.fileno()}", listener)
     check_restart(application, member, client, partial(post, listener))
@@ -127,7 +137,7 @@ def test_flask_under_gunicorn(application, member, client, listener, worker, pre
         return {order["currency"] for order in orders}
 
     application.start(
-        f"gunicorn shop:app -b fd://{listener.fileno()} -w 2 --timeout=600 -k {worker} {preload}", listener
+        f"gunicorn shop:create_app() -b fd://{listener.fileno()} -w 2 --timeout=600 -k {worker} {preload}", listener
     )
     application.wait(all_workers_see_a_change)  # before any request
     check_restart(application, member, client, partial(post, listener))

@@ -18,6 +18,7 @@ from etcdkit.client.rpc.dialing import DIAL_SECONDS
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.rotation import Setbacks
 from etcdkit.client.space import Space, Text, to_bytes
+from etcdkit.client.variables import read_variables
 from etcdkit.transport.grpc.keepalive import Keepalive
 
 if TYPE_CHECKING:
@@ -58,6 +59,7 @@ class Options:
     timeout: float | None
     is_timeout_given: bool = True  # by an argument or a context
     server_name: str = ""  # that the certificates must have; empty for the host of each endpoint
+    follows_environment: bool = False
     # One for all threads, watches and event loops. Otherwise each new one would begin at a member that hangs.
     setbacks: Setbacks = field(default_factory=dict, init=False, repr=False, compare=False)
 
@@ -140,6 +142,7 @@ def make_options(
         timeout=timeout,
         is_timeout_given=is_timeout_given,
         server_name=server_name,
+        follows_environment=_follows_environment({**given, "context": context}, endpoints, environment),
     )
 
 
@@ -161,11 +164,18 @@ def _read_settings(
         return _read_context(context, given, environment)
     if "endpoints" in given or "discovery-srv" in given:
         return {}
-    if environment.get("ETCDCTL_CONTEXT"):
-        # Programs that set ETCDCTL_ENDPOINTS for themselves must not follow their user's shell to another cluster.
-        warnings.warn("ETCDCTL_CONTEXT is ignored: pass context= to use a context", stacklevel=4)
-    flags = ("endpoints", "user", "password", "cacert", "cert", "key", "insecure-skip-tls-verify")
-    return {flag: text for flag in flags if (text := environment.get("ETCDCTL_" + flag.upper().replace("-", "_")))}
+    return read_variables(environment)
+
+
+def _follows_environment(
+    given: Mapping[str, object], endpoints: tuple[str, ...], environment: Mapping[str, str]
+) -> bool:
+    """Return whether the variables or the default chose the cluster, also if the caller has passed their values on."""
+    if given["context"] and not given["endpoints"]:
+        return given["context"] == environment.get("ETCDCTL_CONTEXT")
+    if given["endpoints"]:
+        return endpoints == _list_endpoints(environment.get("ETCDCTL_ENDPOINTS", ""))
+    return given["discovery-srv"] in ("", environment.get("ETCDCTL_DISCOVERY_SRV"))
 
 
 def _read_context(name: str, given: list[str], environment: Mapping[str, str]) -> dict[str, str]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-
 from etcdkit.client.rpc.request import ZERO_BYTE, key_range, prefix_end
 from etcdkit.client.values import Event, KeyValue
 from etcdkit.pb import kv_pb2

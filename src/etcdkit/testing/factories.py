@@ -69,6 +69,8 @@ def _make(kind: type[AnyServed], request: pytest.FixtureRequest, **settings: Any
     from etcdkit.testing.served import NotInstalled
 
     executable, alternative = request.config.getoption(EXECUTABLE_OPTION), ""
+    if executable:  # a test may have changed the working directory
+        executable = os.path.join(request.config.invocation_params.dir, executable)
     if not executable and needs_another_etcd():
         if installed := find_on_path():
             executable = installed.path
@@ -115,10 +117,13 @@ def etcd(server: str = "etcd_server") -> Any:
 
 def etcd_env(server: str = "etcd_server") -> Any:
     """Return a fixture that points `Client()`, `AsyncClient()` and etcdctl at the fixture `server`, which is empty when
-    a test begins. It sets their variables for the time of the test, and is the server."""
+    a test begins. It sets their variables for the time of the test, and is the server. Clients that have read
+    other variables before raise at each call."""
 
     @pytest.fixture
     def environment(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Access:
+        from etcdkit.testing.early_clients import refuse_calls
+
         served = _emptied(request, server)
         if served.target.namespace:
             advice = f"a plain Client() has no namespace: it cannot share {ENDPOINTS_OPTION} with other workers"
@@ -127,6 +132,7 @@ def etcd_env(server: str = "etcd_server") -> Any:
             monkeypatch.delenv(name)  # the developer's own user or certificate
         for name, text in served.target.variables.items():
             monkeypatch.setenv(name, text)
+        refuse_calls(monkeypatch, served.target.endpoints)
         return served
 
     return environment
@@ -135,7 +141,7 @@ def etcd_env(server: str = "etcd_server") -> Any:
 def _emptied(request: pytest.FixtureRequest, server: str) -> Access:
     """Return the fixture `server`. It is emptied once for a test: another fixture may have filled it since."""
     served: Access = request.getfixturevalue(server)
-    emptied = request.node.stash.setdefault(EMPTIED, [])
+    emptied = EMPTIED.setdefault(request.node, [])
     if served not in emptied:
         emptied.append(served)
         served.reset()

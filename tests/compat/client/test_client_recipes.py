@@ -29,7 +29,19 @@ from etcdkit import (
 from etcdkit.client.rpc import method
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.testing import EtcdServer
-from tests.client_halves import HALVES, beside, block, done, enter, in_loop, in_thread, leave, listed, until_count
+from tests.client_halves import (
+    HALVES,
+    beside,
+    block,
+    done,
+    enter,
+    in_loop,
+    in_thread,
+    leave,
+    listed,
+    lost_block,
+    until_count,
+)
 from tests.clients.machine import go_etcd
 from tests.patience import PATIENCE_SECONDS, until, wait_until
 from tests.reference import reference_binary
@@ -90,7 +102,7 @@ async def test_all_who_share_a_lock_object_take_turns(client):
 @in_loop
 async def test_a_shared_lock_object_stays_with_its_holder_after_a_loss(client):
     lock = client.lock("job", ttl=TTL)
-    async with block(lock):
+    async with lost_block(lock):
         await done(client.delete_prefix("job/"))
         assert await beside(client, acquire(lock, timeout=0.05)) is False
 
@@ -140,7 +152,7 @@ async def test_cancelled_waiters_leave_nothing_behind(client):
 @pytest.mark.parametrize("is_watched", [False, True])
 @in_loop
 async def test_a_holder_whose_key_is_deleted_is_told_and_fenced(client, is_watched):
-    async with block(client.lock("job", ttl=TTL)) as lock:
+    async with lost_block(client.lock("job", ttl=TTL)) as lock:
         if is_watched:
             await until(lambda: lock._hold._watcher is not None)
         await done(client.delete_prefix("job/"))
@@ -236,7 +248,7 @@ async def test_a_lock_is_released_however_often_its_holder_is_cancelled(client):
 
 @in_loop
 async def test_a_waiter_whose_place_was_deleted_gets_no_slot(client):
-    async with block(client.semaphore("slots", 1, ttl=TTL)):
+    async with lost_block(client.semaphore("slots", 1, ttl=TTL)):
         waiting = beside(client, acquire(client.semaphore("slots", 1, ttl=TTL)))
         await until_count(client, "slots/", 2)
         await done(client.delete_prefix("slots/"))
@@ -342,12 +354,11 @@ def test_a_wrong_type_is_refused_and_nothing_is_written(other):
     assert [(found.name, found.mod_revision) for found in other.scan()] == [("a", revision)]
 
 
-def test_doubtful_calls_of_an_earlier_release_work_with_a_warning(other):
-    with pytest.warns(UserWarning, match="always true"):
-        assert (other.txn().then(put("a", "1")) or other.txn()).commit()
-    assert other.get("a").text == "1"
-    with pytest.warns(UserWarning, match="shortest TTL"):
-        assert other.grant_lease(None)
+def test_doubtful_calls_are_refused(other):
+    with pytest.raises(TypeError, match=r"call commit\(\)"):
+        bool(other.txn().then(put("a", "1")))
+    with pytest.raises(TypeError, match="no lease is endless"):
+        other.grant_lease(None)
     with pytest.warns(UserWarning, match="shortest TTL"), other.lease(None) as lease:
         assert lease.ttl > 0
 
@@ -407,7 +418,7 @@ def test_an_update_does_not_cut_its_last_write_short(other, monkeypatch):
 
 
 def test_a_fence_works_in_another_process(other, monkeypatch):
-    with other.lock("job", ttl=TTL) as lock:
+    with pytest.raises(LeaseLost), other.lock("job", ttl=TTL) as lock:
         assert other.txn().when(pickle.loads(pickle.dumps(lock.is_held))).commit()
         lock.lost.set()
         assert not other.txn().when(pickle.loads(pickle.dumps(lock.is_held))).commit()
@@ -756,11 +767,12 @@ async def test_a_mirror_calls_back_with_whole_transactions(client, caplog):
         await done(client.txn().then(put("c/a", "1"), put("c/b", "1")).commit())
         await done(client.txn().then(delete("c/a"), put("c/b", "2")).commit())
         await until(lambda: caplog.text.count("on_change of the mirror") == 2)
+        assert mirror.snapshot().keys() == {"b"}
     assert calls == [
         ([("c/a", "0"), ("c/b", None)], {"a": "1", "b": "1"}),
         ([("c/a", "1"), ("c/b", "1")], {"b": "2"}),
     ]
-    assert mirror.snapshot().keys() == {"b"} and mirror.error is None
+    assert mirror.error is None
 
 
 def test_no_reader_sees_a_mirror_in_the_middle_of_a_transaction(other, monkeypatch):

@@ -13,7 +13,7 @@ import urllib.request
 
 import pytest
 
-from etcdkit import Client, NotSent, OutcomeUnknown, PermissionDenied, Restored, Unreachable
+from etcdkit import Client, LeaseLost, NotSent, OutcomeUnknown, PermissionDenied, Restored, Unreachable
 from etcdkit.client.aio.registration import AsyncRegistrationHold
 from etcdkit.client.core.watch import SILENCE_SECONDS, Phase
 from etcdkit.client.sync.registration import RegistrationHold
@@ -288,7 +288,8 @@ def test_a_restore_brings_back_no_lost_holder_and_no_old_value(half, tmp_path):
             for condition in (fence, old.is_held, new.is_held):
                 assert not await done(client.txn().when(condition).commit())
             assert await done(client.txn().when(leadership.is_held).commit())
-        await leave(new)
+        with pytest.raises(LeaseLost):
+            await leave(new)
 
     with EtcdServer() as server:
         run(scenario, half(server.endpoint, timeout=None))

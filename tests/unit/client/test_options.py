@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from etcdkit.client.options import Options, make_options
 
 NOTHING: dict[str, Any] = {"user": "", "password": "", "ca": "", "cert": "", "key": "", "namespace": "", "timeout": 5.0}
@@ -28,6 +30,18 @@ def test_variables_fill_what_was_not_given() -> None:
 def test_variables_do_not_change_a_client_with_endpoints() -> None:
     found = options("c:3", VARIABLES)
     assert (found.endpoints, found.user) == (("c:3",), b"")
+
+
+@pytest.mark.parametrize("name", ["ETCDCTL_CONTEXT", "ETCDCTL_DISCOVERY_SRV", "ETCDCTL_ENDPOINT", "ETCDCTL_PEERS"])
+def test_no_default_endpoint_while_a_variable_names_another_cluster(name):
+    with pytest.raises(ValueError, match=f"{name} is set"):
+        options(None, {name: "other"})
+    assert options("c:3", {name: "other"}).endpoints == ("c:3",)
+    assert options(None, {name: ""}).endpoints == ("127.0.0.1:2379",)
+
+
+def test_the_endpoints_variable_wins_over_those_that_are_not_read():
+    assert options(None, {**VARIABLES, "ETCDCTL_DISCOVERY_SRV": "other"}).endpoints == ("a:1", "b:2")
 
 
 def test_tls_only_on_demand() -> None:

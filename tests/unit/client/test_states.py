@@ -7,10 +7,11 @@ import os
 import re
 import signal
 import traceback
+from contextlib import nullcontext
 
 import pytest
 
-from etcdkit import AsyncClient, put
+from etcdkit import AsyncClient, LeaseLost, put
 from tests.client_halves import HALVES, beside, block, done, enter, in_thread, leave
 from tests.patience import PATIENCE_SECONDS, until
 
@@ -210,7 +211,7 @@ def outcome_of(work):
 NEVER_HELD = "RuntimeError: it was never held: use it in its block, or after acquire"
 NOT_REENTRANT = "RuntimeError: the lock is not reentrant.*take it only once"
 ONE_BLOCK = "RuntimeError: a job has one block: call queue.take"
-MIRROR_CLOSED = "Closed: the mirror is closed.*entered again"
+MIRROR_CLOSED = "Closed: the mirror is closed: read it in its block"
 REFUSED = {
     not_entered: {
         "lock": NEVER_HELD,
@@ -292,7 +293,9 @@ def test_one_object_serves_one_event_loop_after_the_other(client, name):
         assert entered.lost.is_set() == isinstance(client, AsyncClient), "nothing renews it after the end of its loop"
 
     async def end():
-        await leave(thing)
+        is_lost = name in ("lock", "election", "semaphore") and isinstance(client, AsyncClient)
+        with pytest.raises(LeaseLost) if is_lost else nullcontext():
+            await leave(thing)
         assert await done(client.count("it/")) == 0
         await done(client.close())
 

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit import Client
+from etcdkit.base.reinstall import describe_reinstall
 from etcdkit.base.version import RELEASE
 from etcdkit.testing import EtcdServer, installed
 from tests.patience import PATIENCE_SECONDS, wait_until
@@ -70,6 +71,61 @@ def test_workers_share_a_running_etcd(tmp_path: Path, etcd_server: EtcdServer, e
     assert [kv.key for kv in etcd.rpc.kv.get(b"", prefix=True).kvs] == [b"met/gw0", b"met/gw1"]
 
 
+EARLY_CLIENTS = """
+import asyncio, os
+import pytest
+from etcdkit import AsyncClient, Client, EtcdError
+
+early, passed_on, early_async = Client(), Client(os.environ["ETCDCTL_ENDPOINTS"]), AsyncClient()
+named = Client("http://" + os.environ["ETCDCTL_ENDPOINTS"], timeout=600)
+later = []
+
+def test_they_raise(etcd_env):
+    for call in (
+        lambda: early.delete("kept"),
+        lambda: early.rpc.kv.delete(b"kept"),
+        lambda: early.lock("job").acquire(),
+        lambda: passed_on.delete("kept"),
+        lambda: asyncio.run(early_async.delete("kept")),
+    ):
+        with pytest.raises(EtcdError, match="made before etcd_env"):
+            call()
+    assert named.get("kept")
+    later.append(Client())
+
+def test_one_of_an_earlier_test_works(etcd_env):
+    assert later[0].get("kept", timeout=600) is None
+
+def test_they_work_without_the_fixture():
+    assert early.get("kept", timeout=600)
+"""
+
+
+def test_a_client_from_the_import_does_not_escape_etcd_env(tmp_path, etcd_server, etcd, monkeypatch):
+    etcd.put("kept", "1")
+    monkeypatch.setenv("ETCDCTL_ENDPOINTS", etcd_server.endpoint)
+
+    done = run_pytest(tmp_path, EARLY_CLIENTS)
+
+    assert "3 passed" in done.stdout, done.stdout
+    assert [found.name for found in etcd.scan()] == ["kept"]
+
+
+IN_ANOTHER_FOLDER = """
+def test_it(request, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    request.getfixturevalue("etcd").put("a", "1")
+"""
+
+
+def test_a_relative_program_is_found_after_a_change_of_the_directory(tmp_path):
+    (tmp_path / "bin").symlink_to(reference_binary("etcd").parent)
+
+    done = run_pytest(tmp_path, IN_ANOTHER_FOLDER, "--etcd-exec=bin/etcd")
+
+    assert "1 passed" in done.stdout, done.stdout
+
+
 USES_ETCD = """
 from pathlib import Path
 
@@ -89,7 +145,7 @@ def test_one_line_says_what_to_install(tmp_path: Path, monkeypatch: pytest.Monke
 
     done = run_pytest(tmp_path, USES_ETCD)
 
-    advice = "pip install '.[server]' in a checkout of etcdkit, or put a working etcd on the PATH"
+    advice = f"{describe_reinstall()}, or put a working etcd on the PATH"
     assert done.stdout.count(f"\netcd needs the libraries of a server: {advice}\n") == 1
     assert "\netcd: none in this environment, or on the PATH\n" in done.stdout
     assert "lmdb" not in done.stdout
@@ -191,6 +247,7 @@ def run_pytest(folder: Path, text: str, *options: str) -> subprocess.CompletedPr
     options = ("-c", "/dev/null", f"--rootdir={folder}", f"--timeout={PATIENCE_SECONDS}", *options)
     return subprocess.run(
         [sys.executable, "-m", "pytest", *options, str(folder)],
+        cwd=folder,
         capture_output=True,
         text=True,
         timeout=PATIENCE_SECONDS,

@@ -15,6 +15,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, overload  # async only
+from weakref import WeakValueDictionary
 
 from google.protobuf.message import Message
 
@@ -59,6 +60,9 @@ if TYPE_CHECKING:
     from etcdkit.client.rpc.aio_watch import AsyncWatcher
     from etcdkit.pb.rpc_pb2 import PutRequest
 
+# By identity, the clients whose cluster the environment has chosen. The fixture `etcd_env` stops the earlier ones.
+FROM_ENVIRONMENT: WeakValueDictionary[int, AsyncClient] = WeakValueDictionary()
+
 
 class AsyncClient:
     """All members of one cluster. Keys and values are text (sent as UTF-8) or bytes; what comes back is bytes."""
@@ -82,7 +86,8 @@ class AsyncClient:
         context: str | None = None,
     ) -> None:
         """`endpoints`: `host:port`, several with commas or as a sequence. Without them etcdctl's variables are read
-        (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
+        (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default. Raise ValueError if
+        they name a cluster in another way, such as ETCDCTL_CONTEXT.
 
         `ca`, `cert`, `key`: PEM files for TLS. Without `key_password`, that of an encrypted key is read from the
         terminal or from standard input. `ssl_context` replaces these four, and alone decides which servers are trusted.
@@ -126,6 +131,8 @@ class AsyncClient:
         self.cluster = AsyncCluster(self)
         self.maintenance = AsyncMaintenance(self)
         self.auth = AsyncAuth(self)
+        if options.follows_environment:
+            FROM_ENVIRONMENT[id(self)] = self
 
     def __repr__(self) -> str:
         if not hasattr(self, "_lifecycle"):  # a fake has skipped the constructor

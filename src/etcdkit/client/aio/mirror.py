@@ -173,7 +173,8 @@ class AsyncMirror(Mapping[str, KeyValue]):
         """Return names and keys; each pass over them sees one revision.
 
         ```python
-        settings = {name: found.text for name, found in config.items()}
+        async with client.mirror("config/") as config:
+            settings = {name: found.text for name, found in config.items()}
         ```
         """
         return _Items(self)
@@ -182,7 +183,8 @@ class AsyncMirror(Mapping[str, KeyValue]):
         """Return the keys; each pass over them sees one revision.
 
         ```python
-        texts = [found.text for found in config.values()]
+        async with client.mirror("config/") as config:
+            texts = [found.text for found in config.values()]
         ```
         """
         return _Values(self)
@@ -191,7 +193,8 @@ class AsyncMirror(Mapping[str, KeyValue]):
         """Return a copy of all keys at one revision.
 
         ```python
-        settings = config.snapshot()
+        async with client.mirror("config/") as config:
+            settings = config.snapshot()
         ```
         """
         with self._reading():

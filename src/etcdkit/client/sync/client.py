@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
+from weakref import WeakValueDictionary
 
 from google.protobuf.message import Message
 
@@ -60,6 +61,9 @@ if TYPE_CHECKING:
     from etcdkit.client.rpc.watch import Watcher
     from etcdkit.pb.rpc_pb2 import PutRequest
 
+# By identity, the clients whose cluster the environment has chosen. The fixture `etcd_env` stops the earlier ones.
+FROM_ENVIRONMENT: WeakValueDictionary[int, Client] = WeakValueDictionary()
+
 
 class Client:
     """All members of one cluster. Keys and values are text (sent as UTF-8) or bytes; what comes back is bytes."""
@@ -83,7 +87,8 @@ class Client:
         context: str | None = None,
     ) -> None:
         """`endpoints`: `host:port`, several with commas or as a sequence. Without them etcdctl's variables are read
-        (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
+        (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default. Raise ValueError if
+        they name a cluster in another way, such as ETCDCTL_CONTEXT.
 
         `ca`, `cert`, `key`: PEM files for TLS. Without `key_password`, that of an encrypted key is read from the
         terminal or from standard input. `ssl_context` replaces these four, and alone decides which servers are trusted.
@@ -124,6 +129,8 @@ class Client:
         self.cluster = Cluster(self)
         self.maintenance = Maintenance(self)
         self.auth = Auth(self)
+        if options.follows_environment:
+            FROM_ENVIRONMENT[id(self)] = self
 
     def __repr__(self) -> str:
         if not hasattr(self, "_lifecycle"):  # a fake has skipped the constructor

@@ -167,7 +167,8 @@ class Mirror(Mapping[str, KeyValue]):
         """Return names and keys; each pass over them sees one revision.
 
         ```python
-        settings = {name: found.text for name, found in config.items()}
+        with client.mirror("config/") as config:
+            settings = {name: found.text for name, found in config.items()}
         ```
         """
         return _Items(self)
@@ -176,7 +177,8 @@ class Mirror(Mapping[str, KeyValue]):
         """Return the keys; each pass over them sees one revision.
 
         ```python
-        texts = [found.text for found in config.values()]
+        with client.mirror("config/") as config:
+            texts = [found.text for found in config.values()]
         ```
         """
         return _Values(self)
@@ -185,7 +187,8 @@ class Mirror(Mapping[str, KeyValue]):
         """Return a copy of all keys at one revision.
 
         ```python
-        settings = config.snapshot()
+        with client.mirror("config/") as config:
+            settings = config.snapshot()
         ```
         """
         with self._reading():
