@@ -11,6 +11,7 @@ Rules
 from __future__ import annotations
 
 import os
+import re
 import sys
 import tomllib
 from collections.abc import Callable, Collection, Iterable, Mapping
@@ -24,6 +25,11 @@ from etcdkit.client.rpc.endpoint import Endpoint
 
 # Enough for thousands of contexts.
 FILE_BYTES_MAX: Final = 1024 * 1024
+# tomllib's memory grows with the square of a key's dots. This also counts those in values, but no host has so many.
+NAME_DOTS_MAX: Final = 16
+_DOTTED_NAME: Final = re.compile(
+    rf"""(?:\.[ \t]*+(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+){{{NAME_DOTS_MAX + 1}}}"""
+)
 
 # The kinds of values, as errors describe them.
 _TEXT: Final = "a text in quotes"
@@ -152,7 +158,11 @@ def _parse_tables(content: bytes) -> dict[str, dict[str, object]]:
     if len(content) > FILE_BYTES_MAX:
         raise ValueError(f"the file is larger than {FILE_BYTES_MAX} bytes")
     # A comment may be in a legacy encoding. `_flag_text` refuses a value that is.
-    tables = tomllib.loads(content.decode(detect_encoding(content), "replace"))
+    text = content.decode(detect_encoding(content), "replace")
+    if dotted := _DOTTED_NAME.search(text):
+        line = text.count("\n", 0, dotted.start()) + 1
+        raise ValueError(f"line {line} has a name with more than {NAME_DOTS_MAX} dots")
+    tables = tomllib.loads(text)
     for name, table in tables.items():
         if not isinstance(table, dict):
             raise ValueError(f"{name!r} is outside of a context; begin each context with a line [NAME]")

@@ -126,6 +126,8 @@ def test_a_legacy_encoding_is_harmless_in_a_comment_and_refused_in_a_value(write
         ("[Prod]\n[dev]", "unknown context 'prod'; did you mean 'Prod'?"),
         ("[dev]\n[test]", "unknown context 'prod'; known: 'dev', 'test'"),
         pytest.param("#" * (contexts.FILE_BYTES_MAX + 1), "larger than", id="large"),
+        pytest.param("[a]\n" + "a." * 3000 + "a = 1", "line 2 has a name with more than 16 dots", id="dots"),
+        pytest.param("a = {" + """ "a" . 'b'.""" * 3000 + "a = 1}", "more than 16 dots", id="quoted dots"),
     ],
 )
 def test_a_mistake_is_named_without_its_value(write, content, text):
@@ -246,8 +248,7 @@ def test_the_variable_changes_no_client(write, monkeypatch):
     monkeypatch.setenv("ETCDCTL_CONTEXT", "prod")
     monkeypatch.setenv("ETCDCTL_ENDPOINTS", "c:3")
 
-    with pytest.warns(UserWarning, match="ETCDCTL_CONTEXT is ignored"):
-        found = Client().options
-    assert (found.endpoints, found.timeout) == (("c:3",), 5)
+    with pytest.raises(ValueError, match="ETCDCTL_CONTEXT is set"):
+        Client()
     with warnings.catch_warnings(action="error"):
         assert Client("d:4").options.endpoints == ("d:4",)
