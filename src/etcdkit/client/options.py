@@ -111,12 +111,9 @@ def make_options(
     is_insecure = tls.get("insecure-skip-tls-verify") in TRUE_TEXTS
     has_tls = bool(ca or cert or ssl_context) or is_insecure or tls.get("insecure-transport") == "false"
     timeout, is_timeout_given = _choose_timeout(timeout, settings)
-    domain = discovery_srv or settings.get("discovery-srv", "")
-    service_name = discovery_srv_name or settings.get("discovery-srv-name", "")
+    domain, service_name = _choose_service(discovery_srv, discovery_srv_name, settings)
     if insecure_discovery is Default.AUTO and "insecure-discovery" in settings:
         insecure_discovery = settings["insecure-discovery"] == "true"
-    if service_name and not domain:
-        raise ValueError("discovery_srv_name needs discovery_srv")
     if discovery_srv or (domain and not given["endpoints"]):
         expects_tls = insecure_discovery is Default.AUTO and has_tls
         refusal = _explain_refusal(is_insecure=bool(insecure_discovery), hides_password=expects_tls and bool(secret))
@@ -144,6 +141,14 @@ def make_options(
         server_name=server_name,
         follows_environment=_follows_environment({**given, "context": context}, endpoints, environment),
     )
+
+
+def _choose_service(domain: str, name: str, settings: Mapping[str, str]) -> tuple[str, str]:
+    """Return the domain and the name of the SRV records."""
+    domain, name = domain or settings.get("discovery-srv", ""), name or settings.get("discovery-srv-name", "")
+    if name and not domain:
+        raise ValueError("discovery_srv_name needs discovery_srv")
+    return domain, name
 
 
 def _choose_timeout(timeout: float | None | Default, settings: Mapping[str, str]) -> tuple[float | None, bool]:
