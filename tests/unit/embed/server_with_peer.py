@@ -36,7 +36,7 @@ async def server_with_peer(directory: Path, **settings: Any) -> AsyncIterator[tu
     """A server with revisions up to 9, whose membership has a second member."""
     peer = Peer(Response("", 500))
     async with running_server(directory, **settings) as (server, _), peer.serve() as url:
-        server.membership.add_member(Member(id=PEER_ID, peer_urls=(url,)), mirror=False)
+        server.membership.add_member(Member(id=PEER_ID, peer_urls=(url,)), mirror=True)
         for number in range(8):
             await server.service.call(kinds.PUT, PutRequest(key=b"%d" % (number % 3), value=b"v"))
         yield server, peer

@@ -81,10 +81,14 @@ class CorruptionChecks:
             own = await self._hasher.hash_now()
         except EtcdError as error:
             raise DataInconsistent(f"{name} failed to fetch hash ({error})") from error
-        differing = [self._differs_at_start(own, peer) for peer in await self._hasher.ask_peers(own.revision)]
+        peers = await self._hasher.ask_peers(own.revision)
+        differing = [self._differs_at_start(own, peer) for peer in peers]
         if any(differing):
             raise DataInconsistent(f"{name} found data inconsistency with peers")
-        log_info(self._log, "initial corruption checking passed; no corruption", local_member_id=name)
+        if peers and not any(peer.answer and own.agrees_with(peer.answer.hash) for peer in peers):
+            log_warn(self._log, "initial corruption check found no peer to compare with", local_member_id=name)
+        else:
+            log_info(self._log, "initial corruption checking passed; no corruption", local_member_id=name)
 
     def _differs_at_start(self, own: KvHash, peer: PeerHash) -> bool:
         fields: dict[str, object] = {

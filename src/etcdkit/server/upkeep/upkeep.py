@@ -9,7 +9,7 @@ from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.environment import Environment
-from etcdkit.server.membership.peer_requests import PeerHash, PeerHashes
+from etcdkit.server.membership.peer_requests import MemberLookup, PeerHash, PeerHashes
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.requests.quota import UNLIMITED_BYTES, Quota
@@ -25,10 +25,12 @@ from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.server.upkeep.scrub import Scrub
 from etcdkit.server.upkeep.space_guard import SpaceGuard
 from etcdkit.state.apply.state_machine import StateMachine
+from etcdkit.state.members import Member
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.storage.schema import buckets
 
 
 class Upkeep:
@@ -89,7 +91,7 @@ class Upkeep:
         )
         self._guard_space(backend, quota, raft, log)
         self.scrub = Scrub(environment, backend, schedule, tasks)
-        self._look_for_corruption(environment, state, raft, member_id)
+        self._look_for_corruption(environment, state, backend, raft, member_id)
 
     def _guard_space(self, backend: ServerBackend, quota: Quota, raft: RaftNode, log: logging.Logger) -> None:
         self._space = SpaceGuard(
@@ -105,25 +107,30 @@ class Upkeep:
         )
 
     def _look_for_corruption(
-        self, environment: Environment, state: StateMachine, raft: RaftNode, member_id: int
+        self, environment: Environment, state: StateMachine, backend: ServerBackend, raft: RaftNode, member_id: int
     ) -> None:
         settings, log = self._settings, environment.log
-        hashes = PeerHashes(
-            state.membership,
-            environment.fetch,
-            own_id=member_id,
-            cluster_id=state.membership.cluster_id,
-            timeout_seconds=settings.request_timeout_seconds,
-            log=log,
-        )
-        self.checks = CorruptionChecks(
-            _Hasher(self.maintenance, state.store, hashes),
-            member_id=member_id,
-            wait_linearizable=self._service.wait_linearizable,
-            raise_corrupt=self._raise_corrupt,
-            request_timeout_seconds=settings.request_timeout_seconds,
-            log=log,
-        )
+
+        def make_checks(members: MemberLookup) -> CorruptionChecks:
+            hashes = PeerHashes(
+                members,
+                environment.fetch,
+                own_id=member_id,
+                cluster_id=state.membership.cluster_id,
+                timeout_seconds=settings.request_timeout_seconds,
+                log=log,
+            )
+            return CorruptionChecks(
+                _Hasher(self.maintenance, state.store, hashes),
+                member_id=member_id,
+                wait_linearizable=self._service.wait_linearizable,
+                raise_corrupt=self._raise_corrupt,
+                request_timeout_seconds=settings.request_timeout_seconds,
+                log=log,
+            )
+
+        self.checks = make_checks(state.membership)
+        self._initial_checks = make_checks(_StoredMembers(backend))
         self._monitor = CorruptionMonitor(
             self.checks,
             is_leader=lambda: raft.is_leader,
@@ -160,11 +167,21 @@ class Upkeep:
     async def check_before_serving(self, *, is_new: bool) -> None:
         """Run the corruption check of the start, if enabled. Raise DataInconsistent if a peer has different data."""
         if self._settings.initial_corrupt_check and not is_new:  # a new member has no data to compare
-            await self.checks.check_before_serving()
+            await self._initial_checks.check_before_serving()
 
     def _raise_corrupt(self, member_id: int) -> None:
         request = rpc_pb2.AlarmRequest(action=rpc_pb2.AlarmRequest.ACTIVATE, memberID=member_id, alarm=rpc_pb2.CORRUPT)
         self._service.propose_unattended(kinds.ALARM, request)
+
+
+class _StoredMembers:
+    """Implements `MemberLookup`. Until the log is replayed, the membership is only that of the last `.snap`."""
+
+    def __init__(self, backend: ServerBackend) -> None:
+        self._backend = backend
+
+    def get_members(self) -> list[Member]:
+        return [Member.from_json(record) for _, record in self._backend.scan(buckets.MEMBERS, b"", None)]
 
 
 class _Hasher:

@@ -130,7 +130,7 @@ def test_what_proves_nothing_is_only_logged(other: PeerHash, line: str) -> None:
 
 
 def test_who_does_not_answer_proves_nothing() -> None:
-    assert len(start(own(), silent(2)).lines) == 2
+    assert start(own(), silent(2)).lines[1:] == ["initial corruption check found no peer to compare with"]
 
 
 # -- periodically

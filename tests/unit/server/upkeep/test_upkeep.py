@@ -89,16 +89,14 @@ def test_the_check_before_serving(tmp_path: Path) -> None:
 
 
 def test_a_server_with_other_data_than_its_peers_does_not_start(tmp_path: Path) -> None:
-    """As in etcd, it knows its peers before the start only from a snapshot."""
+    """It has no Raft snapshot yet, so only its store knows its peers."""
     peer = Peer(Response("", 500))
 
     async def scenario() -> None:
         async with peer.serve() as url:
-            async with running_server(tmp_path, snapshot_count=3) as (server, _):
+            async with running_server(tmp_path) as (server, _):
                 await server.cluster.reconfiguration.add_member([url], is_learner=True)
-                added_at = server.raft.applied_index
-                while server.snapshots.is_busy or server.snapshots.creator.last_index < added_at:
-                    await server.service.call(kinds.PUT, PutRequest(key=b"a"))
+                await server.service.call(kinds.PUT, PutRequest(key=b"a"))
                 revision = server.store.current_revision
                 peer.answer = hash_response(server.store.hash_kv(0), hash_=1)
             with pytest.raises(DataInconsistent):
