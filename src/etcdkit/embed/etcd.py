@@ -18,7 +18,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -59,6 +59,7 @@ from etcdkit.embed.startup_log import log_closed, log_listeners, log_serving, lo
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.traffic import checking_traffic
 from etcdkit.embed.v2_guard import warn_of_hidden_v2, warn_of_open_v2
+from etcdkit.server.bootstrap.new_cluster import NewCluster
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.datadir.decide import refuse_missing_log
@@ -167,10 +168,11 @@ class Etcd:
             cluster_version=server.membership.version or "to_be_decided",
         )
         services = self._services = Services(server, config, tls, self._loop, self._tracing)
-        self._listeners.connect(services.muxes)
         self._watch_over_callbacks(server.raft_loop)
         with self._progress.step("checking for corruption"):  # nothing else in it takes long
-            await server.start(services.listener)
+            async with self._answering_during_check(tls):
+                await server.start(services.listener)
+        self._listeners.connect(services.muxes)
         server.tasks.start(self._follow_replay(server))
         server.tasks.start(log_expiries(tls.find_expiries, log))
         server.tasks.start(tls.keep_connections())
@@ -201,6 +203,14 @@ class Etcd:
 
             server.tasks.start(warn_of_unlisted(server, config))
             await become_voter(server, config, tls)
+
+    def _answering_during_check(self, tls: MemberTls) -> AbstractAsyncContextManager[None]:
+        """Members that start together would otherwise wait for each other's hashes until their timeouts."""
+        if not self.config.initial_corrupt_check:
+            return nullcontext()
+        from etcdkit.embed.self_repair.receiver import build_waiting_app
+
+        return self._listeners.answering_peers(build_waiting_app(None), tls)
 
     async def _follow_replay(self, server: Server) -> None:
         with self._progress.step("replaying the WAL"):
@@ -235,11 +245,23 @@ class Etcd:
             from etcdkit.embed.auto_join.former_cluster import SecondCluster
 
             raise SecondCluster(tickets.former_cluster)
-        # With upstream's timeouts, unlike `tls.fetch`: the other founders may not answer yet.
+        # With upstream's timeouts, unlike `tls.fetch`: the other members may not answer.
         dial_seconds = DIAL_SECONDS_BASE + self.config.election_timeout_seconds
         ask = partial(fetch, tls=tls.client_of_peers, dial_seconds=dial_seconds)
+        is_first_start = not self.config.has_wal
         identity = await decide_identity(self.config, self._log, ask)
+        if is_first_start and identity.is_new_cluster and len(identity.initial_cluster) > 1:
+            await self._wait_for_founders(tls, plan, identity.new_cluster())
         return replace(identity, joined_version=tickets.version, cluster_id=tickets.cluster_id)
+
+    async def _wait_for_founders(self, tls: MemberTls, plan: Plan, planned: NewCluster) -> None:
+        from etcdkit.embed.discovery.founders import Founder
+
+        if plan.applied_index > len(planned.members):
+            raise refuse_missing_log(plan.facts)  # now, or it would tell its peers that it has no data
+        founder = Founder(planned, has_log=lambda: self.config.has_wal, ask=tls.fetch, log=self._log)
+        async with self._listeners.answering_peers(founder.application, tls):
+            await founder.wait()
 
     def _watch_over_callbacks(self, raft_loop: RaftLoop) -> None:
         """Make exceptions of callbacks end the member; by default the loop only logs them."""

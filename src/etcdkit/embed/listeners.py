@@ -15,6 +15,7 @@ import functools
 import logging
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING
 
 from etcdkit.base.log import log_error, log_info
 from etcdkit.base.urls import Url, parse_url
@@ -24,6 +25,9 @@ from etcdkit.embed.startup_log import log_dashboard
 from etcdkit.embed.tls import MemberTls
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux, ProtocolServer
+
+if TYPE_CHECKING:
+    from starlette.types import ASGIApp
 
 
 class Listeners:
@@ -164,6 +168,18 @@ class Listeners:
             for mux in muxes:
                 mux.close()
             health.abort()
+
+    @asynccontextmanager
+    async def answering_peers(self, application: ASGIApp, tls: MemberTls) -> AsyncIterator[None]:
+        """Let `application` serve the peer ports before there is a server."""
+        from etcdkit.transport.http1.server import HttpServer  # as above
+
+        http = HttpServer(application, loop=self._loop)
+        try:
+            async with self.serving_peers_early(http, tls):
+                yield
+        finally:
+            http.abort()
 
     async def listen_to_clients(self) -> None:
         config = self._config

@@ -33,7 +33,13 @@ from typing import Any, Final, NoReturn
 
 OURS: Final = "etcd"
 # All that a member imports while it starts.
-_MODULES: Final = ("etcdkit.cli.etcd.main", "etcdkit.embed.etcd", "etcdkit.embed.web", "uvloop")
+_MODULES: Final = (
+    "etcdkit.cli.etcd.main",
+    "etcdkit.embed.etcd",
+    "etcdkit.embed.discovery.founders",
+    "etcdkit.embed.web",
+    "uvloop",
+)
 
 
 class Launcher:

@@ -25,7 +25,7 @@ from etcdkit.embed.discovery.v2 import V2Discovery
 from etcdkit.embed.discovery.v3 import discover_v3
 from etcdkit.embed.settings.config import Config
 from etcdkit.pb import etcdserver_pb2
-from etcdkit.server.bootstrap.join_cluster import is_bootstrapped, join
+from etcdkit.server.bootstrap.join_cluster import join
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.bootstrap.recover import Identity, recover
 from etcdkit.server.datadir.layout import DataDir
@@ -251,7 +251,6 @@ def test_a_place_in_the_cluster_is_found(cluster: Cluster, tmp_path: Path) -> No
         flags=("--initial-cluster-state=existing",),
     ) as real:
         assert ids_of(read_wal(real.data_dir)) == (ours.member_id, ours.cluster_id)
-        assert asyncio.run(is_bootstrapped(members, plan_new_cluster(cluster.urls, "m1", TOKEN).member_id))
     assert [member.name for member in ours.remotes if member.client_urls] == [
         member.name for member in ours.members if member.name != "m4"
     ]

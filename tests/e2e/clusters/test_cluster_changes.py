@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
+from tests.founded import write_founding_log
 from tests.harness import free_port, start_etcd
 from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
@@ -73,6 +74,7 @@ def test_a_start_without_a_quorum_ends_when_it_is_asked_to(tmp_path: Path) -> No
     """It waits for the others, and a signal is answered all the same."""
     client, peer = free_port(), free_port()
     absent = f"default=http://127.0.0.1:{peer},m1=http://127.0.0.1:1,m2=http://127.0.0.1:2"
+    write_founding_log(tmp_path / "default.etcd", "default", absent)
     with start_etcd(
         tmp_path,
         client_port=client,

@@ -18,6 +18,7 @@ from etcdkit.base.log import close_logger
 from etcdkit.cli.etcd.start import EarlyExit, prepare
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as pb
+from tests.founded import write_founding_log
 from tests.harness import clean_environment, free_port, read_page
 from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
@@ -145,6 +146,7 @@ def test_a_member_that_waits_answers_only_monitors(tmp_path):
     flags = [*flags_for(tmp_path, "secret"), f"--listen-metrics-urls={metrics}"]
     with plan_cluster(tmp_path, (OURS, flags), (OURS, [])) as cluster:
         member = cluster.members[0]
+        write_founding_log(member.data_dir, member.name, member.initial_cluster)
         member.start(wait=False)
         wait_until(lambda: read_page(f"{metrics}/livez", timeout=PATIENCE_SECONDS)[0] == 200, ignoring=OSError)
         wait_until(lambda: member.count("added member") == 2)

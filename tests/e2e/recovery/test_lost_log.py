@@ -114,7 +114,7 @@ def test_a_late_mount_ends_the_wait(tmp_path):
         assert len(read_keys(cluster, member)) == 3 and not member.count(GOES_ON)
 
 
-def test_a_refusal_is_remembered_and_its_advice_works(tmp_path):
+def test_a_refused_member_does_not_found_later_and_the_advice_works(tmp_path):
     with start_cluster(tmp_path) as cluster:
         emptied, *others = cluster.members
         for member in others:
@@ -124,7 +124,7 @@ def test_a_refusal_is_remembered_and_its_advice_works(tmp_path):
         assert code == 1 and "has already been bootstrapped" in log and "Traceback" not in log
 
         with others[0].running.paused(), others[1].running.paused():
-            start_until(emptied, "may have the only copy of a write")
+            start_until(emptied, "may have the cluster's data")
         empty(emptied)
 
         put_keys(cluster, others[0], "key", 2)

@@ -29,6 +29,7 @@ from etcdkit.pb.rpc_pb2 import PutRequest, PutResponse, RangeRequest, RangeRespo
 from etcdkit.server.consensus.inline_sync import InlineSync
 from etcdkit.state.request import proposal as kinds
 from etcdkit.transport.grpc.channel import Channel
+from tests.founded import write_founding_log
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.embed.running_server import make_config
 from tests.unit.event_loop import run, until
@@ -434,6 +435,7 @@ def test_without_a_quorum_a_stop_waits_for_nothing(tmp_path: Path) -> None:
 
     async def scenario() -> None:
         absent = "default=http://127.0.0.1:23480,second=http://127.0.0.1:1,third=http://127.0.0.1:2"
+        write_founding_log(tmp_path / "data", "default", absent)
         etcd = Etcd(config_in(tmp_path, initial_cluster=absent), logger_with(lines))
         starting = asyncio.ensure_future(etcd.start())
         await until(lambda: etcd._server is not None and len(etcd.server.membership.get_members()) == 3)

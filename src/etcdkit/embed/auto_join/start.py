@@ -22,7 +22,6 @@ from etcdkit.embed.tls import MemberTls
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.bootstrap.url_match import wait_difference
 from etcdkit.server.server import Server
-from etcdkit.transport.http1.server import HttpServer
 
 # How often a member compares the cluster's members with its list.
 LIST_CHECK_SECONDS: Final = 1.0
@@ -52,18 +51,14 @@ async def find_place(
         rng=random.SystemRandom(),
         log=log,
     )
-    loop = asyncio.get_running_loop()
-    http = HttpServer(newcomer.application, loop=loop)
     try:
-        async with listeners.serving_peers_early(http, tls):
+        async with listeners.answering_peers(newcomer.application, tls):
             return await newcomer.decide()
     except DiskChanged:
         raise StartError(
             f"--auto-join: {config.member_path} has changed while the member waited, as when a volume is mounted late; "
             "start the member again"
         ) from None
-    finally:
-        http.abort()
 
 
 async def become_voter(server: Server, config: Config, tls: MemberTls) -> None:

@@ -41,11 +41,16 @@ class MustWait(Exception):
 
 
 async def repeat(
-    step: Callable[[], Awaitable[ResultT]], log: logging.Logger, text: str = "auto-join: waiting", **fields: object
+    step: Callable[[], Awaitable[ResultT]],
+    log: logging.Logger,
+    text: str = "auto-join: waiting",
+    *,
+    pause_seconds_max: float = RETRY_SECONDS_MAX,
+    **fields: object,
 ) -> ResultT:
     """Run `step` until it raises no MustWait; log why it has to wait."""
     clock = asyncio.get_running_loop().time
-    told, told_at, pause = "", -inf, RETRY_SECONDS_FIRST
+    told, told_at, pause = "", -inf, min(RETRY_SECONDS_FIRST, pause_seconds_max)
     while True:
         try:
             return await step()
@@ -54,4 +59,4 @@ async def repeat(
                 told, told_at = str(reason), clock()
                 log_warn(log, text, reason=told, **fields)
         await asyncio.sleep(pause)
-        pause = min(pause * RETRY_GROWTH, RETRY_SECONDS_MAX)
+        pause = min(pause * RETRY_GROWTH, pause_seconds_max)

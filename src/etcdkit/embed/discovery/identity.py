@@ -1,7 +1,7 @@
 """Decides the identity of a starting member: its ids and its cluster, from log, flags, discovery and the other members.
 
     has a WAL           the WAL contains them; nothing is asked
-    new                 --initial-cluster or discovery  -> a member of a new cluster, unless the peers know it already
+    new                 --initial-cluster or discovery  -> a founder, which must still ask its peers (founders.py)
     existing            --initial-cluster gives the URLs, the peers give the ids  -> a new member with an empty log
 
 Sources for the list of members
@@ -21,9 +21,9 @@ from collections.abc import Mapping
 
 from etcdkit.base.log import log_warn
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
+from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import check_members, has_duplicate_url, pairs_text, parse_initial_cluster
-from etcdkit.server.bootstrap.join_cluster import JoinRefused, is_bootstrapped, join
+from etcdkit.server.bootstrap.join_cluster import JoinRefused, join
 from etcdkit.server.bootstrap.new_cluster import plan_members
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.bootstrap.url_match import wait_difference
@@ -40,7 +40,7 @@ async def decide_identity(config: Config, log: logging.Logger, ask: Ask = fetch)
     cluster = await _described_cluster(config, log)
     if config.initial_cluster_state == "existing":
         return await _of_join(config, cluster, log, ask)
-    return await _of_new_cluster(config, cluster, log, ask)
+    return await _of_new_cluster(config, cluster, log)
 
 
 def _of_restart(config: Config, log: logging.Logger) -> Identity:
@@ -84,18 +84,15 @@ async def _of_join(config: Config, cluster: Cluster, log: logging.Logger, ask: A
     return dataclasses.replace(_identity(config, cluster), existing_cluster=existing_cluster, is_new_cluster=False)
 
 
-async def _of_new_cluster(config: Config, cluster: Cluster, log: logging.Logger, ask: Ask) -> Identity:
+async def _of_new_cluster(config: Config, cluster: Cluster, log: logging.Logger) -> Identity:
     difference = await wait_difference(config.initial_advertise_peer_urls, cluster.get(config.name, ()))
     check_members(config, cluster, difference)
     identity = _identity(config, cluster)
-    new_cluster = identity.new_cluster()
-    if await is_bootstrapped(new_cluster.members, new_cluster.member_id, ask):
-        raise AlreadyBootstrapped(new_cluster.member_id)
     if not config.has_discovery_service:
         return identity
     from etcdkit.embed.discovery.discovery import join_discovered_cluster
 
-    found = await join_discovered_cluster(config, new_cluster.member_id, log)
+    found = await join_discovered_cluster(config, identity.new_cluster().member_id, log)
     if has_duplicate_url(found):
         raise StartError(f"discovery cluster {pairs_text(found)} has duplicate url")
     return _identity(config, found)

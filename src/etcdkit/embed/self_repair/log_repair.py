@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, replace
 
 from etcdkit.base.log import log_warn
@@ -23,7 +21,6 @@ from etcdkit.server.datadir.decide import decide
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.peers import Status
 from etcdkit.server.datadir.repairs import Repair
-from etcdkit.transport.http1.server import HttpServer
 
 
 def drop_segments(context: RepairContext, facts: Facts, repair: Repair) -> None:
@@ -70,15 +67,9 @@ def move_replaced_member(context: RepairContext) -> None:
     log_warn(context.log, "self-repair: moved the files of the old member ID aside", path=str(aside))
 
 
-@asynccontextmanager
-async def answering_peers(context: RepairContext, status: Status | None) -> AsyncIterator[None]:
+def answering_peers(context: RepairContext, status: Status | None) -> AbstractAsyncContextManager[None]:
     """A silent peer port would make each member that starts at the same time wait for its timeouts."""
-    http = HttpServer(build_waiting_app(status), loop=asyncio.get_running_loop())
-    try:
-        async with context.listeners.serving_peers_early(http, context.tls):
-            yield
-    finally:
-        http.abort()
+    return context.listeners.answering_peers(build_waiting_app(status), context.tls)
 
 
 async def wait_for_voters(context: RepairContext, facts: Facts, repair: Repair) -> bool:

@@ -1,9 +1,6 @@
-"""Joining a cluster: requests to the other members before the first start, according to --initial-cluster-state.
+"""Joining a cluster: requests to the other members before the first start with --initial-cluster-state=existing.
 
-    new        if the others know this member as one that has served, its data was lost: it must not start as a new one
-    existing   gets the ids and the members from the cluster, and checks its version; the log is empty
-
-With `new`, it is no error if no other member answers: this member may be the first to start.
+The member gets the ids and the members from the cluster, and checks its version. Its log is empty.
 
 Upstream: server/etcdserver/cluster_util.go, membership.ValidateClusterAndAssignIDs.
 """
@@ -28,8 +25,6 @@ MEMBERS_PATH: Final = "/members"
 CLUSTER_ID_HEADER: Final = "x-etcd-cluster-id"
 # As upstream: enough for a connection and an election in between.
 JOIN_SECONDS_MAX: Final = 10.0
-# As upstream: shorter for a new cluster, because the other members may not run yet.
-FOUND_SECONDS_MAX: Final = 1.0
 
 
 class JoinRefused(Exception):
@@ -58,22 +53,13 @@ class RemoteCluster:
         return f"{{ClusterID:{format_id(self.cluster_id)} Members:[{members}] RemovedMemberIDs:[]}}"
 
 
-async def is_bootstrapped(members: Sequence[Member], member_id: int, ask: Ask = fetch) -> bool:
-    """Return whether the others know `member_id` as a member that has published its client URLs."""
-    try:
-        cluster = await _ask_for_cluster(_urls_of_others(members, member_id), FOUND_SECONDS_MAX, None, ask)
-    except JoinRefused:
-        return False
-    return any(member.id == member_id and member.client_urls for member in cluster.members)
-
-
 async def join(
     members: Sequence[Member], name: str, log: logging.Logger, ask: Ask = fetch, *, behave_as: str = AUTO
 ) -> ExistingCluster:
     """Return the ids for the member `name` of the cluster that `members` describe. Raise JoinRefused."""
     own = next(member for member in members if member.name == name)
     try:
-        cluster = await _ask_for_cluster(_urls_of_others(members, own.id), JOIN_SECONDS_MAX, log, ask)
+        cluster = await _ask_for_cluster(_urls_of_others(members, own.id), log, ask)
     except JoinRefused as error:
         raise JoinRefused(f"cannot fetch cluster info from peer urls: {error}") from None
     try:
@@ -97,16 +83,14 @@ def _urls_of_others(members: Iterable[Member], member_id: int) -> list[str]:
     return sorted(url for member in members if member.id != member_id for url in member.peer_urls)
 
 
-async def _ask_for_cluster(
-    urls: list[str], timeout_seconds: float, log: logging.Logger | None, ask: Ask
-) -> RemoteCluster:
-    """Return the cluster that the first answering URL describes. Raise JoinRefused. Failures go to `log`, if given."""
+async def _ask_for_cluster(urls: list[str], log: logging.Logger, ask: Ask) -> RemoteCluster:
+    """Return the cluster that the first answering URL describes. Raise JoinRefused."""
     for url in urls:
         address = url + MEMBERS_PATH
         try:
-            answer = await ask(address, timeout_seconds=timeout_seconds)
+            answer = await ask(address, timeout_seconds=JOIN_SECONDS_MAX)
             # Like upstream, ignore the status: a response that cannot be parsed counts as a failure.
-            members = _read_members(answer.body)
+            members = read_members(answer.body)
         except OSError as error:
             _warn(log, "failed to get cluster response", address, error)
             continue
@@ -125,12 +109,11 @@ async def _ask_for_cluster(
     raise JoinRefused("could not retrieve cluster information from the given URLs")
 
 
-def _warn(log: logging.Logger | None, text: str, address: str, error: Exception) -> None:
-    if log is not None:
-        log_warn(log, text, address=address, error=str(error) or type(error).__name__)
+def _warn(log: logging.Logger, text: str, address: str, error: Exception) -> None:
+    log_warn(log, text, address=address, error=str(error) or type(error).__name__)
 
 
-def _read_members(body: bytes) -> tuple[Member, ...]:
+def read_members(body: bytes) -> tuple[Member, ...]:
     records = json.loads(body)
     if not isinstance(records, list):
         raise ValueError("members are no list")

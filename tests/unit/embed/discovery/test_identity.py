@@ -69,17 +69,6 @@ def test_a_founder_is_among_those_of_the_flag(tmp_path: Path) -> None:
     assert (identity.is_new_cluster, identity.existing_cluster) == (True, None)
 
 
-def test_a_founder_that_has_served_already_must_not_found(tmp_path: Path) -> None:
-    member_id = compute_member_id([OWN], "etcd-cluster")
-    known = {"id": member_id, "peerURLs": [OWN], "name": "own", "clientURLs": ["http://c:1"]}
-
-    with pytest.raises(StartError, match=f"^member {member_id:x} has already been bootstrapped$"):
-        decide_with(
-            lambda _: {"/members": members_page(known)},
-            lambda url: make_config(tmp_path, initial_cluster=f"own={OWN},other={url}"),
-        )
-
-
 @pytest.mark.parametrize(
     ("settings", "text"),
     [

@@ -1,4 +1,4 @@
-"""What is asked of a cluster before joining or founding it. Against a real one: test_bootstrap_real.py."""
+"""What is asked of a cluster before joining it. Against a real one: test_bootstrap_real.py."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.server.bootstrap.join_cluster import ExistingCluster, JoinRefused, is_bootstrapped, join
+from etcdkit.server.bootstrap.join_cluster import ExistingCluster, JoinRefused, join
 from etcdkit.server.bootstrap.new_cluster import plan_members
 from tests.unit.server.web import Page, serving_pages
 
@@ -106,20 +106,3 @@ def test_a_cluster_of_another_version(cluster: str, behave_as: str, joined: str 
         return
     with pytest.raises(JoinRefused, match=r"^incompatible with current running cluster$"):
         asyncio.run(run())
-
-
-@pytest.mark.parametrize(
-    ("is_known", "client_urls", "expected"), [(True, ("http://c:1",), True), (True, (), False), (False, (), False)]
-)
-def test_whether_the_others_know_a_founder(is_known: bool, client_urls: tuple[str, ...], expected: bool) -> None:
-    async def run() -> bool:
-        pages: dict[str, Page] = {}
-        async with serving_pages(pages) as web:
-            # The first peer is not there yet.
-            members = plan_members({"gone": ("http://127.0.0.1:1",), "peer": (web.url,), "own": (OWN_URL + "1",)}, "t")
-            own_id = next(member.id for member in members if member.name == "own")
-            known = record(own_id if is_known else 8, OWN_URL + "1", client_urls=client_urls)
-            pages["/members"] = Page(json.dumps([known]), headers={"X-Etcd-Cluster-ID": "abc"})
-            return await is_bootstrapped(members, own_id)
-
-    assert asyncio.run(run()) is expected

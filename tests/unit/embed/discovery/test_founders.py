@@ -1,0 +1,141 @@
+"""What a member without data concludes from its peers' answers. Real members: tests/e2e/clusters/test_founding.py."""
+
+import asyncio
+import json
+
+import pytest
+
+from etcdkit.base.log import silent_logger
+from etcdkit.embed.auto_join.steps import MustWait
+from etcdkit.embed.discovery.founders import Founder
+from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
+from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
+from etcdkit.transport.http1.fetch import HttpAnswer, fetch
+from etcdkit.transport.http1.server import HttpServer
+from tests.harness import free_port
+from tests.patience import PATIENCE_SECONDS
+
+PLANNED = plan_new_cluster({name: (f"http://{name}:1",) for name in ("a", "b", "own")}, "own", "token")
+NO_DATA = HttpAnswer(503, {}, b"this member has no data yet\n")
+SILENT = {}
+EMPTY = {"/members": [NO_DATA]}
+
+
+def members(*started, listed=("a", "b", "own"), cluster_id=PLANNED.cluster_id):
+    records = [
+        json.loads(each.with_attributes(each.name, ["http://c:1"] if each.name in started else []).to_json())
+        for each in PLANNED.members
+        if each.name in listed
+    ]
+    return HttpAnswer(200, {"x-etcd-cluster-id": f"{cluster_id:x}"}, json.dumps(records).encode())
+
+
+def peer(*answers, read=None):
+    """`answers` are those to /members, in turn. Without a status for `read`, it has no quorum."""
+    return {"/members": list(answers), **({"/downgrade/enabled": [HttpAnswer(read, {}, b"false")]} if read else {})}
+
+
+def attempt(*, a, b, has_log=False):
+    asked = []
+
+    async def ask(url, *, timeout_seconds):
+        host, _, path = url.removeprefix("http://").partition(":1")
+        answers = {"a": a, "b": b}[host].get(path)
+        if not answers:
+            raise TimeoutError
+        asked.append(url)
+        return answers[min(asked.count(url), len(answers)) - 1]
+
+    asyncio.run(Founder(PLANNED, has_log=lambda: has_log, ask=ask, log=silent_logger())._attempt())
+
+
+STARTS = {
+    "all are empty": (EMPTY, EMPTY),
+    "one has just founded": (peer(members()), EMPTY),
+    "both have just founded": (peer(members()), peer(members())),
+    "a quorum runs, and one is silent": (peer(members("a", "b"), read=200), SILENT),
+    "a quorum runs, and one is foreign": (peer(members("a", "b"), read=200), peer(members(cluster_id=1))),
+    "all answer, and the quorum needs this member": (peer(members("a", "b")), EMPTY),
+    "all answer as etcd 3.4": (peer(members("a", "b"), read=404), peer(members("a", "b"), read=404)),
+}
+
+
+@pytest.mark.parametrize("case", STARTS)
+def test_it_starts(case):
+    a, b = STARTS[case]
+    attempt(a=a, b=b)
+
+
+WAITS = {
+    "all are silent": (SILENT, SILENT, r"no answer from a \(http://a:1: no answer in time\), b "),
+    "a majority is empty": (EMPTY, SILENT, "no answer from b "),
+    "a majority has just founded": (peer(members()), SILENT, "no answer from b "),
+    "a lagging peer has no quorum": (peer(members("a")), SILENT, "no answer from b "),
+    "etcd 3.4 cannot show its quorum": (peer(members("a", "b"), read=404), SILENT, "no answer from b "),
+    "one repairs its store": (EMPTY, peer(HttpAnswer(503, {}, b"this member is repairing")), "HTTP status 503"),
+    "one is no member": (EMPTY, peer(HttpAnswer(200, {}, b"<html>")), "not that of a member"),
+    "one has only joined": (EMPTY, peer(members(listed=())), "no log entries yet"),
+    "one was restored": (EMPTY, peer(members(cluster_id=0xABC)), "b is in cluster abc"),
+    "one was forced to go on alone": (EMPTY, peer(members("b", listed=["b"]), read=200), "or has removed it"),
+    "it is removed during the read": (peer(members("a"), members("a", listed="ab"), read=200), SILENT, "from b "),
+    "the others have yet to elect": (peer(members("a")), peer(members()), "has no leader yet: a, b"),
+}
+
+
+@pytest.mark.parametrize("case", WAITS)
+def test_it_waits(case):
+    a, b, reason = WAITS[case]
+    with pytest.raises(MustWait, match=reason):
+        attempt(a=a, b=b)
+
+
+REFUSALS = {
+    "the first peer knows it": (peer(members("own")), SILENT),
+    "only the last peer knows it": (peer(members()), peer(members("own"))),
+    "a peer learns it by the read": (peer(members("a"), members("a", "own"), read=200), SILENT),
+    "the cluster has another id": (peer(members("own", cluster_id=1)), EMPTY),
+}
+
+
+@pytest.mark.parametrize("case", REFUSALS)
+def test_it_is_refused(case):
+    a, b = REFUSALS[case]
+    with pytest.raises(AlreadyBootstrapped, match=f"^member {PLANNED.member_id:x} has already been bootstrapped$"):
+        attempt(a=a, b=b)
+
+
+def test_hung_peers_cost_one_timeout_together():
+    async def wait():
+        both_asked = asyncio.Barrier(2)
+
+        async def ask(url, *, timeout_seconds):
+            await both_asked.wait()
+            return NO_DATA
+
+        async with asyncio.timeout(PATIENCE_SECONDS):
+            await Founder(PLANNED, has_log=lambda: False, ask=ask, log=silent_logger()).wait()
+        return both_asked.n_waiting
+
+    assert asyncio.run(wait()) == 0
+
+
+def test_a_late_mount_ends_the_wait():
+    with pytest.raises(StartError, match="late mount"):
+        attempt(a=EMPTY, b=EMPTY, has_log=True)
+
+
+@pytest.mark.parametrize("has_log", [False, True])
+def test_it_claims_to_have_no_data_only_while_that_is_true(has_log):
+    async def ask_it():
+        loop, port = asyncio.get_running_loop(), free_port()
+        founder = Founder(PLANNED, has_log=lambda: has_log, ask=fetch, log=silent_logger())
+        http = HttpServer(founder.application, loop=loop)
+        async with await loop.create_server(http.connection, "127.0.0.1", port):
+            try:
+                return await fetch(f"http://127.0.0.1:{port}/members", timeout_seconds=None)
+            finally:
+                http.abort()
+
+    answer = asyncio.run(ask_it())
+
+    assert answer.status == 503 and (answer.body == NO_DATA.body) != has_log
