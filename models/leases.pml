@@ -2,8 +2,12 @@
  *
  * Checked
  *   - Until the time that a keep-alive has promised, the leader neither refuses the lease nor applies its revocation.
+ *   - Once a member may acknowledge a revocation, a deposed leader needs a new confirmation for each new keep-alive.
  *
- * The promise is the TTL from the response, less two allowances. Both are zero with equal clocks and timeouts.
+ * Both hold less two allowances, which are zero with equal clocks and timeouts.
+ *
+ * A member may store a checkpoint or not, since its version and its flags can change. So a new leader has the last
+ * checkpoint, or it has restarted: then it has none, or an older one from its disk.
  *
  * Time passes in ticks of the fastest clock. Times are kept as countdowns, so neither time nor terms are bounded. An
  * election can happen at any moment, as after a leader transfer or a fast failover. Deposed leaders do not affect each
@@ -24,6 +28,10 @@ mtype = {
   EXPIRED_STAYS_EXPIRED, /* state/lease/lessor.py: no keep-alive after the deadline */
   WAIT_FOR_RESET,        /* server/leases/checkpoints.py: no response while a checkpoint is applied */
   WAIT_FOR_CHECKPOINT,   /* server/leases/checkpoints.py: or proposed */
+  RESET_INHERITED,       /* server/leases/checkpoints.py: or may be known only to other members */
+  STORE_RESET,           /* state/lease/lessor.py: a reset is stored, even if checkpoints are not */
+  DELAY_REVOCATION,      /* server/leases/revocation_delay.py: its response waits for an election timeout */
+  SAME_GATE,             /* all members have the gate LeaseCheckpoint, or none */
   ALLOW_FOR_DRIFT,       /* the promise is shorter by what a clock can lose */
   ALLOW_FOR_TIMEOUTS     /* and by what the leader's election timeout exceeds the shortest one */
 }
@@ -35,12 +43,16 @@ mtype = {
 chan log = [PENDING] of { byte };
 
 byte checkpoint; /* the last one that was applied */
+byte stored;     /* the one on the disk of some member */
+byte delay;      /* ticks until the quickest member acknowledges a revocation */
 bool is_revoked;
 
 /* The leader. */
 byte election; /* its election timeout */
 byte deadline; /* ticks until it takes the lease for expired */
 byte proposed; /* how many of its checkpoints are in `log` */
+byte known;    /* the checkpoint in its memory */
+bool inherits; /* it has not written a checkpoint or a reset yet */
 
 /* The deposed leader, if it still responds to keep-alives. */
 byte old_election; /* 0: there is none */
@@ -55,12 +67,13 @@ byte promised; /* ticks */
 byte value;    /* scratch, zero between steps */
 
 #define MAY_RENEW   (deadline > 0 || !RULE(EXPIRED_STAYS_EXPIRED))
-#define MAY_RESPOND ((!checkpoint || !RULE(WAIT_FOR_RESET)) && (!proposed || !RULE(WAIT_FOR_CHECKPOINT)))
+#define MAY_RESPOND ((!known || !RULE(WAIT_FOR_RESET)) && (!proposed || !RULE(WAIT_FOR_CHECKPOINT)) && !inherits)
 #define LATENESS    (RULE(CONFIRM_LEADER) * MAX(0, old_age - old_election))
 #define ALLOWANCE(timeout) (RULE(ALLOW_FOR_DRIFT) * DRIFT + RULE(ALLOW_FOR_TIMEOUTS) * (timeout - SHORTEST))
 
 inline tick() {
   promised = MAX(promised - 1, 0);
+  delay = MAX(delay - 1, 0);
   if
   :: deadline > 0 -> deadline--
   :: true /* a slow clock, or a stalled member: state/lease/clock.py */
@@ -76,8 +89,13 @@ inline apply() {
   log ? value;
   if
   :: value == REVOKE -> assert(promised == 0); is_revoked = true
-  :: value == RESET -> checkpoint = 0
-  :: else -> checkpoint = value; proposed = MAX(proposed - 1, 0)
+  :: else ->
+     checkpoint = value; known = value; inherits = false;
+     proposed = (value == RESET -> proposed : MAX(proposed - 1, 0));
+     if
+     :: stored = value
+     :: value != RESET || !RULE(STORE_RESET)
+     fi
   fi
 }
 
@@ -103,7 +121,10 @@ inline elect() {
   :: else -> break
   od;
   select(election : SHORTEST .. LONGEST);
-  deadline = (checkpoint -> checkpoint : TTL) + RULE(PROMOTE_EXTENDS) * election;
+  if :: known = checkpoint :: known = stored :: known = 0 fi;
+  if :: inherits = RULE(RESET_INHERITED) :: !RULE(SAME_GATE) -> inherits = false fi;
+  deadline = (known -> known : TTL) + RULE(PROMOTE_EXTENDS) * election;
+  delay = RULE(DELAY_REVOCATION) * SHORTEST;
   proposed = 0
 }
 
@@ -116,7 +137,7 @@ inline propose() {
   if
   :: deadline == 0 -> log ! REVOKE
   :: deadline > 0 && deadline < TTL -> log ! deadline; proposed++
-  :: checkpoint || proposed -> log ! RESET
+  :: known || proposed || inherits -> log ! RESET
   :: len(forwarded) > 0 -> forwarded ? value; log ! value
   :: else
   fi
@@ -138,6 +159,7 @@ end:
        :: old_is_asking -> old_age = 0; old_is_asking = false
        fi;
        assert(promised <= deadline);
+       assert(delay > 0 || !old_election || old_age + DRIFT >= SHORTEST);
        value = 0
      }
   od

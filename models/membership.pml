@@ -7,13 +7,14 @@
  *   - After a start or a repair, a member follows no leader that lacks what it has just counted as committed.
  *
  * Entries are numbered as they are created. Each knows the entries before it, so a log is just its last entry, and of
- * two entries in one log the later has the higher number. Entry 0 is the founding of the cluster.
+ * two entries in one log the later has the higher number. Entry 0 stands for the founding entries, one for each founder.
+ * A late founder starts without them, and the first of them name the late founders.
  *
  * There are no queues: the appends of a term can arrive at any time, in any order, twice or never. An election is one
  * step, and so is the count of a commit. A leader's first, empty entry is an ordinary one, which it may omit.
  *
- * Bounds: MEMBERS, of which FOUNDERS vote at first; TERMS; LOST elections; ENTRIES, of which CHANGES add or remove any
- * one voter.
+ * Bounds: MEMBERS, of which FOUNDERS vote at first, of which LATE start late; TERMS; LOST elections; ENTRIES, of which
+ * CHANGES add or remove any one voter.
  */
 
 mtype = {
@@ -24,6 +25,8 @@ mtype = {
   ONE_CHANGE,            /* raft/proposals.py: a change waits until the leader's last one is applied */
   INHERITED_CHANGE,      /* raft/raft.py: and until the entries of earlier leaders are applied */
   START_COMMITS_CHANGES, /* server/bootstrap/hard_state.py: all changes of the log but the last are committed */
+  FOUNDING_PROVES_NONE,  /* server/bootstrap/hard_state.py: but a founding entry does not commit those before it */
+  FOUNDING_IS_WHOLE,     /* server/bootstrap/hard_state.py: if one founding entry is committed, all are */
   START_RAISES_TERM,     /* server/bootstrap/hard_state.py: the term is at least that of the last entry */
   START_KEEPS_VOTE,      /* server/bootstrap/hard_state.py: the vote stays, unless the term rises */
   REPAIR_KEEPS_LOG,      /* embed/self_repair/rules.py: the entries after the donor's snapshot stay */
@@ -31,6 +34,10 @@ mtype = {
   REPAIR_KEEPS_VOTE      /* embed/self_repair/rules.py: the vote stays, unless the term rises */
 }
 #include "common.h"
+
+#ifndef LATE
+#define LATE 0
+#endif
 
 typedef Entry {
   byte born, index; /* its term and its index */
@@ -49,15 +56,19 @@ byte tip[TERMS + 1], done[TERMS + 1];
 /* Each member. `config` is a change that its disk shows as committed; on a leader, the last applied one. */
 byte term[MEMBERS], last[MEMBERS], config[MEMBERS];
 bool has_voted[MEMBERS], leads[MEMBERS];
+/* How many founding entries its log lacks, and how many its disk does not show as committed. */
+byte lacking[MEMBERS], unsure[MEMBERS];
 
 /* The choices of a step, and scratch. They are zero between steps. */
 byte me, t, e, set, i, j, found;
 
 #define HAS(log, each)  IN(each, entry[log].path)
-#define VOTERS          entry[config[me]].voters
+#define VOTERS_AT(each) (each -> entry[each].voters : entry[0].voters & ~(SET(unsure[me]) - 1))
+#define VOTERS          VOTERS_AT(config[me])
 #define LAST(member)    entry[last[member]]
 #define SETTLED(log)    entry[entry[entry[log].change].parent].change /* the last change but one */
-#define IS_AS_NEW(a, b) (LAST(a).born > LAST(b).born || LAST(a).born == LAST(b).born && LAST(a).index >= LAST(b).index)
+#define LENGTH(member)  (LAST(member).index - lacking[member])
+#define IS_AS_NEW(a, b) (LAST(a).born > LAST(b).born || LAST(a).born == LAST(b).born && LENGTH(a) >= LENGTH(b))
 
 inline end_step() { me = 0; t = 0; e = 0; set = 0; i = 0; j = 0; found = 0 }
 
@@ -139,8 +150,8 @@ inline campaign() {
     if :: IN(i, set) && term[i] <= t && GRANTS(i) -> found = found | SET(i) :: else fi
   }
   if
-  :: IS_QUORUM(found, entry[e].voters) -> record_votes(); lead()
-  :: !IS_QUORUM(found, entry[e].voters) && lost < LOST -> record_votes(); lost++
+  :: IS_QUORUM(found, VOTERS_AT(e)) -> record_votes(); lead()
+  :: !IS_QUORUM(found, VOTERS_AT(e)) && lost < LOST -> record_votes(); lost++
   :: else
   fi
 }
@@ -182,6 +193,7 @@ inline commit() {
 }
 
 inline write_entries() {
+  lacking[me] = 0;
   if :: !HAS(last[me], e) -> last[me] = e :: else fi
 }
 
@@ -191,6 +203,7 @@ inline receive_append() {
   if
   :: HAS(e, config[me]) ->
      write_entries();
+     unsure[me] = 0;
      config[me] = MAX(config[me], MIN(SETTLED(e), entry[done[t]].change))
   :: else
   fi
@@ -200,6 +213,13 @@ inline start() {
   leads[me] = false;
   if :: RULE(START_RAISES_TERM) -> raise_term(me, LAST(me).born) :: else fi;
   if :: !RULE(START_KEEPS_VOTE) -> has_voted[me] = false :: else fi;
+  if
+  :: LAST(me).change -> unsure[me] = (RULE(START_COMMITS_CHANGES) -> 0 : unsure[me])
+  :: !LAST(me).change && RULE(FOUNDING_IS_WHOLE) && unsure[me] < FOUNDERS -> unsure[me] = lacking[me]
+  :: !LAST(me).change && !RULE(FOUNDING_PROVES_NONE) && unsure[me] == FOUNDERS ->
+     unsure[me] = MIN(FOUNDERS, lacking[me] + 1)
+  :: else
+  fi;
   j = SETTLED(last[me]);
   if :: RULE(START_COMMITS_CHANGES) && j > config[me] -> config[me] = j; check_commit(j) :: else fi
 }
@@ -208,6 +228,7 @@ inline start() {
 inline repair() {
   if :: RULE(REPAIR_KEEPS_LOG) || e < config[me] -> write_entries() :: else -> last[me] = e fi;
   config[me] = MAX(config[me], SETTLED(e));
+  unsure[me] = 0;
   if :: RULE(REPAIR_TAKES_TERM) -> raise_term(me, t) :: else fi;
   if :: !RULE(REPAIR_KEEPS_VOTE) -> has_voted[me] = false :: else fi;
   start();
@@ -218,17 +239,18 @@ active proctype cluster() {
   d_step {
     for (i : 0 .. ENTRIES) { entry[i].path = SET(0) }
     entry[0].voters = SET(FOUNDERS) - 1;
+    for (i : FOUNDERS - LATE .. FOUNDERS - 1) { lacking[i] = FOUNDERS; unsure[i] = FOUNDERS }
     end_step()
   }
   do
   :: atomic {
        CHOOSE(me, SET(MEMBERS) - 1);
        if
-       :: !leads[me] && term[me] < TERMS && (me == 0 || term[0]) -> /* the founders are alike, so 0 begins */
+       :: !leads[me] && term[me] < TERMS && (me == 0 || term[0]) -> /* the first founders are alike, so 0 begins */
           STEP(find_configs());
           CHOOSE(e, found);
           if
-          :: IN(me, entry[e].voters) -> CHOOSE_SUBSET(set, entry[e].voters & ~SET(me)); STEP(campaign())
+          :: IN(me, VOTERS_AT(e)) -> CHOOSE_SUBSET(set, VOTERS_AT(e) & ~SET(me)); STEP(campaign())
           :: else
           fi
        :: leads[me] && IN(me, VOTERS) && newest < ENTRIES ->
@@ -255,6 +277,10 @@ active proctype cluster() {
           :: STEP(e && e <= done[t] && IN(me, entry[e].voters) -> repair())
           :: else
           fi
+       /* A torn write keeps some more founding entries. */
+       :: elected && lacking[me] -> CHOOSE(i, SET(lacking[me]) - 1); STEP(lacking[me] = i; start())
+       /* Its store has applied some of them, and a power cut takes the commit index from its log. */
+       :: !lacking[me] && unsure[me] -> CHOOSE(i, SET(unsure[me]) - 1); STEP(unsure[me] = i; start())
        :: STEP(start())
        fi;
        end_step()
