@@ -80,7 +80,8 @@ def test_an_import_restores_its_export(client, monkeypatch, pairs, prefix, page_
     fill(client, pairs)
     wanted = content(client, prefix)
     file = exported(client, prefix, revision=client.remove(prefix="") - 1)
-    assert admin.import_keys(client, file, overwrite=overwrite).written == file.getvalue().count(b"\n") == len(wanted)
+    assert admin.import_keys(client, file, overwrite=overwrite).written == len(wanted)
+    assert file.getvalue().count(b"\n") == max(len(wanted), 1)
     assert content(client) == wanted
 
 

@@ -89,9 +89,13 @@ def test_what_an_import_writes_and_counts(client, ctl, tmp_path):
     assert client.get("equal").version == 1 and not any(each.lease for each in client.scan())
 
 
-def test_an_empty_export_and_its_import_say_so(client, ctl):
-    assert ctl("export").out == "" and "No keys found" in ctl("export").err
-    assert "The file has no keys" in ctl("import", os.devnull).err
+def test_an_empty_export_and_its_import_say_so(client, ctl, tmp_path):
+    exported = ctl("export")
+    assert exported.out == '{"export_begin":true,"export_end":true}\n' and "No keys found" in exported.err
+    (tmp_path / "export").write_text(exported.out)
+    assert "The file has no keys" in ctl("import", tmp_path / "export").err
+    with pytest.raises(Exit, match="the input is empty"):
+        ctl("import", os.devnull)
 
 
 def test_a_pipe_brings_back_a_deleted_prefix(client, member):

@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.client.keys.export_file import ExportWriter
+from etcdkit.pb.kv_pb2 import KeyValue
 from tests.browser import Browser
 from tests.clients.machine import find_program, need
 from tests.e2e import dashboard_walk as walk
@@ -229,6 +231,18 @@ def test_a_bad_line_is_named_and_nothing_is_written(page, kv, tmp_path):
         assert stored(kv) == {}
     assert import_file(page, tmp_path / "good.jsonl", "\n".join(good).encode()).startswith("148 keys written")
     assert len(stored(kv)) == 148
+
+
+def test_only_a_whole_export_is_imported(page, kv, tmp_path):
+    writer = ExportWriter()
+    whole = writer.add([KeyValue(key=b"/a"), KeyValue(key=b"/b")]) + writer.finish()
+    first, last = whole.splitlines()
+    for number, (part, reason) in enumerate(
+        ((first, 'no "export_end"'), (last, 'no "export_begin"'), (b"\n", "empty"))
+    ):
+        said = import_file(page, tmp_path / f"{number}.jsonl", part)
+        assert reason in said and said.endswith("Nothing was written.")
+    assert import_file(page, tmp_path / "joined.jsonl", ExportWriter().finish() + whole).startswith("2 keys written")
 
 
 def test_an_import_that_is_cut_off_says_how_far_it_came(page, kv, tmp_path):

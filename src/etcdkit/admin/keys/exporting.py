@@ -1,4 +1,4 @@
-"""`etcdctl export` as a function. An import refuses the output of an export that has stopped between two pages."""
+"""`etcdctl export` as a function."""
 
 from __future__ import annotations
 
@@ -8,22 +8,20 @@ import os
 import tempfile
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
-from typing import TYPE_CHECKING, BinaryIO, Final, NamedTuple
+from typing import TYPE_CHECKING, BinaryIO, NamedTuple
 
 from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, file_errors
 from etcdkit.admin.keys.bulk import BulkClient, PathOrFile, ShowProgress, name_of, show_nothing
 from etcdkit.base import system
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.files import sync_name
-from etcdkit.client.keys.export_file import error_line, export_line
+from etcdkit.client.keys.export_file import ExportWriter, error_line
 from etcdkit.client.keys.prefix import ValueReader
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.sync.keys import read_parts
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
-
-_LINE_END: Final = b"}\n"
 
 
 class ExportReport(NamedTuple):
@@ -47,18 +45,14 @@ def export_keys(client: Client, file: PathOrFile, prefix: Text = "", *, revision
 
 def write_export(client: BulkClient, out: BinaryIO, prefix: bytes, revision: int, show: ShowProgress) -> ExportReport:
     reader = ValueReader(client.namespace + prefix, revision=revision)
-    # The format has no end mark. So the last line stays unfinished for as long as more may follow.
-    held_back = b""
+    writer = ExportWriter(client.namespace)
     try:
         for page in read_parts(client.call, reader):
-            lines = [export_line(pair, client.namespace) for pair in page]
-            lines[-1] = lines[-1].removesuffix(_LINE_END)
-            _write_all(out, b"".join([held_back, *lines]))
-            held_back = _LINE_END
+            _write_all(out, writer.add(page))
             show("exporting", reader.done, reader.total)
-        _write_all(out, held_back)
+        _write_all(out, writer.finish())
     except EtcdError as error:
-        _write_all(out, held_back + error_line(error.text))
+        _write_all(out, writer.break_off() + error_line(error.text))
         raise AdminError(error.text) from error
     finally:
         out.flush()

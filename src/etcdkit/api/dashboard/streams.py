@@ -14,7 +14,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.keys import read_parts
 from etcdkit.client.core.failure import find_class, status_text
 from etcdkit.client.core.watch_cancel import cancel_text
-from etcdkit.client.keys.export_file import export_line
+from etcdkit.client.keys.export_file import ExportWriter
 from etcdkit.client.keys.prefix import ValueReader
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import watch_request
@@ -56,9 +56,16 @@ def _describe_event(event: kv_pb2.Event) -> dict[str, Any]:
 
 async def export_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
     """Yield all keys below `prefix` as they are at one moment, one line of JSON each."""
-    async with aclosing(read_parts(calls.call, ValueReader(fields.data("prefix")))) as pages:
-        async for page in pages:
-            yield b"".join(map(export_line, page))
+    writer = ExportWriter()
+    try:
+        async with aclosing(read_parts(calls.call, ValueReader(fields.data("prefix")))) as pages:
+            async for page in pages:
+                yield writer.add(page)
+    except EtcdError:
+        if line_end := writer.break_off():
+            yield line_end
+        raise
+    yield writer.finish()
 
 
 async def download_snapshot(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:

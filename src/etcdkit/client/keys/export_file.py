@@ -2,7 +2,13 @@
 
     {"key":"L2E=","value":"MQ==","version":1,"created":2,"modified":2,"lease":""}
 
-An export that has failed ends with {"error":"..."}. In the browser, the dashboard's export-file.js reads the same.
+Rules
+  * The first line also has the mark "export_begin":true, and the last one "export_end":true. An export without keys is
+    one line with only these marks. An export that has failed ends with {"error":"..."}.
+  * A file is whole if it has at least one line, and as many marks of each kind. So exports may be joined or sorted, and
+    a file needs no marks.
+
+In the browser, the dashboard's export-file.js reads the same.
 """
 
 from __future__ import annotations
@@ -10,8 +16,8 @@ from __future__ import annotations
 import io
 import json
 from binascii import a2b_base64, b2a_base64
-from collections.abc import Iterator
-from typing import TYPE_CHECKING, BinaryIO, Final, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, BinaryIO, Final, NamedTuple
 
 from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.pb import kv_pb2
@@ -24,6 +30,9 @@ LINE_CHARACTERS_MAX: Final = 64 * 1024 * 1024
 # With the byte order marks of files that were joined, and the end-of-file mark that Windows' `copy` adds.
 _PADDING: Final = " \t\n\f\v\xa0\ufeff\x1a"
 _MARK_BYTES_MAX: Final = 4
+_BEGIN: Final = "export_begin"
+_END: Final = "export_end"
+_LINE_END: Final = b"}\n"
 
 
 class ExportedKey(NamedTuple):
@@ -50,6 +59,32 @@ def export_line(pair: kv_pb2.KeyValue, namespace: bytes = b"") -> bytes:
     )
 
 
+class ExportWriter:
+    """Turns pages of keys into the pieces of a file. The last line stays open until it is known whether it ends it."""
+
+    def __init__(self, namespace: bytes = b"") -> None:
+        self._namespace = namespace
+        self._has_open_line = False
+
+    def add(self, page: Sequence[kv_pb2.KeyValue]) -> bytes:
+        """The page must not be empty."""
+        lines = [export_line(pair, self._namespace) for pair in page]
+        if self._has_open_line:
+            lines.insert(0, _LINE_END)
+        else:
+            lines[0] = lines[0].removesuffix(_LINE_END) + f',"{_BEGIN}":true}}\n'.encode()
+        self._has_open_line = True
+        return b"".join(lines).removesuffix(_LINE_END)
+
+    def finish(self) -> bytes:
+        beginning = "" if self._has_open_line else f'{{"{_BEGIN}":true'
+        return f'{beginning},"{_END}":true}}\n'.encode()
+
+    def break_off(self) -> bytes:
+        """Return what must precede the line of an error."""
+        return _LINE_END if self._has_open_line else b""
+
+
 def error_line(text: str) -> bytes:
     return json.dumps({"error": text}, separators=(",", ":")).encode() + b"\n"
 
@@ -61,16 +96,26 @@ def read_export(file: BinaryIO, namespace: bytes = b"") -> Iterator[ExportedKey]
     """
     source = _PeekedFile(file)
     with io.TextIOWrapper(io.BufferedReader(source), detect_encoding(source.head), errors="replace") as lines:
-        line = 0
+        line, is_empty = 0, True
+        unended = 0  # the marks of a beginning, less those of an end
         while text := lines.readline(LINE_CHARACTERS_MAX + 1):
             line += 1
             if len(text) > LINE_CHARACTERS_MAX:
                 raise InvalidLine(line, f"it has more than {LINE_CHARACTERS_MAX} characters")
             if text := text.strip(_PADDING):
-                yield _parse_line(text, line, namespace)
+                fields, is_empty = _parse_line(text, line), False
+                unended += (_BEGIN in fields) - (_END in fields)
+                if fields.keys() != {_BEGIN, _END}:
+                    yield _read_key(fields, line, namespace)
+    if is_empty:
+        raise InvalidLine(1, "the input is empty, so its export has failed or did not run")
+    if unended:
+        found, missing = (_BEGIN, _END) if unended > 0 else (_END, _BEGIN)
+        advice = f'To import a part on purpose, remove "{found}"'
+        raise InvalidLine(line, f'the file ends, and an export has no "{missing}", so keys are missing. {advice}')
 
 
-def _parse_line(text: str, line: int, namespace: bytes) -> ExportedKey:
+def _parse_line(text: str, line: int) -> dict[str, Any]:
     try:
         fields = json.loads(text)
     except (ValueError, RecursionError):
@@ -79,6 +124,10 @@ def _parse_line(text: str, line: int, namespace: bytes) -> ExportedKey:
         raise InvalidLine(line, 'expected one whole JSON object, such as {"key":"L2E=","value":"MQ=="}')
     if "error" in fields and "key" not in fields:
         raise InvalidLine(line, "the export broke off here, so keys are missing")
+    return fields
+
+
+def _read_key(fields: dict[str, Any], line: int, namespace: bytes) -> ExportedKey:
     key = namespace + _decode_field(fields, "key", line)
     if not key:
         raise InvalidLine(line, "the key is empty")

@@ -55,6 +55,20 @@ def test_an_export_is_of_one_moment(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     with_member(tmp_path, scenario, *keys, b"/b")
 
 
+def test_an_export_that_fails_has_whole_lines_and_no_end(tmp_path):
+    async def scenario(calls):
+        text = b""
+        with pytest.raises(EtcdError, match="compacted"):
+            async for piece in streams.export_keys(calls, fields(prefix=b"/a/")):
+                text += piece
+                if b"}" in piece[1:]:
+                    written = await calls.call(method.KV_PUT, rpc.PutRequest(key=b"/b"))
+                    await calls.call(method.KV_COMPACT, rpc.CompactionRequest(revision=written.header.revision))
+        assert text.endswith(b"}\n") and b"export_begin" in text and b"export_end" not in text
+
+    with_member(tmp_path, scenario, b"/a/1", b"/a/2", b"/a/3")
+
+
 def test_the_member_gives_up_a_page_that_is_too_large(tmp_path, monkeypatch):
     monkeypatch.setattr(method.KV_PAGE, "metadata", ((PAGE_BYTES_FIELD, b"1000"),))
     page = rpc.RangeRequest(key=b"/a/", range_end=b"/a0", limit=8)

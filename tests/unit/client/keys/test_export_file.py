@@ -3,7 +3,7 @@ import io
 import pytest
 
 from etcdkit.client.keys import export_file
-from etcdkit.client.keys.export_file import InvalidLine, export_line, read_export
+from etcdkit.client.keys.export_file import ExportWriter, InvalidLine, export_line, read_export
 from etcdkit.pb.kv_pb2 import KeyValue
 from tests.reference import REPOSITORY
 
@@ -26,6 +26,40 @@ def test_a_line_is_written_as_the_dashboard_has_always_done():
         key=b"/i/leased", value=b"x", version=1, create_revision=5, mod_revision=5, lease=0x6078A2B11414CD07
     )
     assert export_line(pair).decode() == SAVED.splitlines(keepends=True)[2]
+
+
+def write(*pages):
+    writer = ExportWriter()
+    return b"".join([*(writer.add([KeyValue(key=bytes([key])) for key in page]) for page in pages), writer.finish()])
+
+
+def read(content):
+    return b"".join(each.key for each in read_export(io.BytesIO(content)))
+
+
+@pytest.mark.parametrize("pages", [[], [b"a"], [b"ab"], [b"a", b"b"], [b"ab", b"c", b"de"]])
+def test_an_export_that_is_cut_anywhere_is_refused(pages):
+    whole, keys = write(*pages), b"".join(pages)
+
+    assert read(whole) == read(whole[:-1]) == keys and whole.count(b"\n") == max(len(keys), 1)
+    for part in [*(whole[:at] for at in range(len(whole) - 1)), *(whole[at:] for at in range(1, len(whole)))]:
+        with pytest.raises(InvalidLine):
+            read(part)
+
+
+def test_exports_may_be_joined_and_sorted():
+    lines = (write(b"abc") + write() + write(b"d")).splitlines(keepends=True)
+
+    assert read(b"".join(reversed(lines))) == b"dcba"
+    with pytest.raises(InvalidLine, match=r'line 4: .* has no "export_end", .* remove "export_begin"'):
+        read(b"".join(lines[:2] + lines[3:]))
+    assert read(b"".join(lines[:2]).replace(b',"export_begin":true', b"")) == b"ab"
+
+
+@pytest.mark.parametrize("content", [b"", b"\xef\xbb\xbf\r\n", b"\xff\xfe"])
+def test_an_empty_input_is_refused(content):
+    with pytest.raises(InvalidLine, match="the input is empty"):
+        read(content)
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le"])

@@ -33,7 +33,7 @@ def run(session: Session) -> None:
         fill_spool(spool, sys.stdin.buffer if is_piped else session.words[0], b"", progress.show)
         report = KeyImport(client, spool, progress.show, overwrite=overwrite, dry_run=dry_run).run()
     if report == ImportReport():
-        session.print_error("The file has no keys: its export found none, or did not run.\n")
+        session.print_error("The file has no keys: its export found none.\n")
     if session.format == "json":
         print(json.dumps(asdict(report), separators=(",", ":")))
     else:

@@ -36,8 +36,8 @@ export function showFolder(page, prefix, { changed, go }) {
 async function exportKeys(prefix, name) {
   const file = `${name.replace(/[^\w.-]+/g, "-").replace(/^-|-$/g, "") || "keys"}.jsonl`;
   await download("export", { prefix }, file, async (blob) => {
-    const end = await blob.slice(-2000).text();
-    return end.trimEnd().split("\n").at(-1).startsWith('{"error"') ? "The export broke off. Please try again." : "";
+    const end = await blob.slice(-100).text();
+    return end.includes('"export_end"') ? "" : "The export broke off. Please try again.";
   });
   notice(`Saved as ${file}.`);
 }
