@@ -26,6 +26,7 @@ from etcdkit.embed.settings.initial_cluster import check_initial_cluster
 from etcdkit.server.bootstrap import from_snapshot
 from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
+from etcdkit.server.bootstrap.revision_bump import BUMP_DEFAULT
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import Rescued
 from etcdkit.state.members import Member
@@ -38,14 +39,14 @@ START_PREFIX: Final = "error setting up initial cluster: "
 
 @dataclass(frozen=True, kw_only=True)
 class RestoreSettings:
-    """The flags of `etcdutl snapshot restore`. With `bump_revision`, the new revision is marked as compacted."""
+    """The flags of `etcdutl snapshot restore`. A bumped revision is marked as compacted; 0 keeps the history."""
 
     name: str = "default"
     initial_cluster: str = "default=http://localhost:2380"
     initial_advertise_peer_urls: str = "http://localhost:2380"
     initial_cluster_token: str = "etcd-cluster"
     wal_dir: str = ""
-    bump_revision: int = 0
+    bump_revision: int = BUMP_DEFAULT
     skip_hash_check: bool = False
     from_wal_dir: str = ""
     apply_uncertain: bool = False
@@ -183,8 +184,8 @@ def _write(
         log.step("bumping latest revision", fields)
         log.step("marking revision compacted", {"revision": raised})
 
-    def log_member(member: Member) -> None:
-        ids = {"cluster-id": f"{new_cluster.cluster_id:x}", "local-member-id": "0", "added-peer-id": f"{member.id:x}"}
+    def log_member(cluster_id: int, member: Member) -> None:
+        ids = {"cluster-id": f"{cluster_id:x}", "local-member-id": "0", "added-peer-id": f"{member.id:x}"}
         log.step("added member", {**ids, "added-peer-peer-urls": list(member.peer_urls)})
 
     try:

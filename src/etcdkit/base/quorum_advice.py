@@ -8,15 +8,14 @@ def describe_restore(source: str) -> str:
     return (
         "On each, move its data directory aside, and any --wal-dir (of a mount point, its files). Run `etcdutl "
         f"snapshot restore {source} --name=NAME --data-dir=DATA_DIR --initial-advertise-peer-urls=PEER_URL "
-        "--initial-cluster=ALL_MEMBERS --initial-cluster-token=NEW_TOKEN --bump-revision=1000000000 --mark-compacted`, "
-        "with its --wal-dir if it has one. Give the new files to the member's user. Once all are restored, start them. "
-        "Give the new token also to members that join later."
+        "--initial-cluster=ALL_MEMBERS --initial-cluster-token=TOKEN`, with its usual token, and its --wal-dir if it "
+        "has one. Give the new files to the member's user. Once all are restored, start them."
     )
 
 
 # It names no member: a status has only the commit index, which may be highest at a member that lacks acknowledged
 # entries. And a member that was restarted without a quorum has its data, but does not answer.
-# Not --force-new-cluster: it reuses the revisions of lost writes, and upstream's drops acknowledged entries.
+# Not --force-new-cluster: it keeps the cluster ID, and upstream's drops acknowledged entries.
 RECOVER_QUORUM: Final = (
     "If the missing members are gone for good: keep them off, stop the others, learners too, and run `etcdutl inspect "
     "DATA_DIR` on each, with its --wal-dir if it has one. Choose the highest log last term, then the highest log last "

@@ -18,7 +18,12 @@ SKIP_HASH_CHECK: Final = CommandFlag(
 RESTORE_FLAGS: Final = (
     ACCEPT_LOSS,
     APPLY_UNCERTAIN,
-    CommandFlag("bump-revision", UINT, "0", "raise the revision by this much, so that clients never see it decrease"),
+    CommandFlag(
+        "bump-revision",
+        UINT,
+        "1000000000",
+        "raise the revision by this much, and compact; 0 keeps revision and history",
+    ),
     CommandFlag("data-dir", STRING, "", "data directory to make, by default NAME.etcd; it must be empty or absent"),
     CommandFlag(
         "initial-advertise-peer-urls",
@@ -32,15 +37,10 @@ RESTORE_FLAGS: Final = (
         "default=http://localhost:2380",
         "members that bootstrap the restored cluster: name=URL (comma separated)",
     ),
-    CommandFlag(
-        "initial-cluster-token",
-        STRING,
-        "etcd-cluster",
-        "cluster token: the same on all members, and new for every restore",
-    ),
+    CommandFlag("initial-cluster-token", STRING, "etcd-cluster", "cluster token: the same on all members"),
     CommandFlag("from-wal-dir", STRING, "", "WAL directory of the source data directory, if separate"),
     CommandFlag("initial-memory-map-size", UINT, "10737418240", "ignored; accepted for compatibility with upstream"),
-    CommandFlag("mark-compacted", BOOL, "false", "mark all history as compacted; with --bump-revision"),
+    CommandFlag("mark-compacted", BOOL, "false", "accepted for compatibility with upstream; a bump always compacts"),
     CommandFlag("name", STRING, "default", "which of --initial-cluster this member is"),
     SKIP_HASH_CHECK,
     CommandFlag("wal-dir", STRING, "", "directory of the log to make, when not in --data-dir"),

@@ -4,8 +4,9 @@
     members       -> member/snap/*.snap the v2 store with the members
                   -> member/wal         the ids, one ConfChangeAddNode per member, all committed in term 1
 
-Each member of the new cluster restores the same snapshot with the same member list, under its own name. Both this
-program and etcd can start from such a directory: this program imports the bbolt file.
+Each member of the new cluster restores the same snapshot with the same member list, under its own name. Only
+then do they get the same cluster ID (`restored_id`). Both this program and etcd can start from such a directory: this
+program imports the bbolt file.
 
 The database keeps its cluster version, which `--behave-as=auto` follows.
 
@@ -34,7 +35,8 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
 from etcdkit.server.bootstrap.new_cluster import NewCluster
-from etcdkit.server.bootstrap.revision_bump import RaisedSource, find_newest_revision
+from etcdkit.server.bootstrap.restored_id import with_restored_id
+from etcdkit.server.bootstrap.revision_bump import RaisedSource, find_newest_revision, raise_revision, read_meta
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import open_file
 from etcdkit.server.repair.rescue import Rescued, rescue
@@ -45,13 +47,11 @@ from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
 from etcdkit.storage.schema import buckets, meta, records
-from etcdkit.storage.schema.revisions import encode_revision
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files
 from etcdkit.storage.wal.directory import is_empty_mount
 
 FIRST_TERM: Final = 1
-REVISION_MAX: Final = 2**63 - 1
 
 
 class ArchiveRefused(Exception):
@@ -68,7 +68,7 @@ def restore(
     bump_revision: int = 0,
     on_bump: Callable[[int, int], None] = lambda latest, raised: None,
     on_database: Callable[[], None] = lambda: None,
-    on_member: Callable[[Member], None] = lambda member: None,
+    on_member: Callable[[int, Member], None] = lambda cluster_id, member: None,
     on_rescued: Callable[[Rescued], None] = lambda rescued: None,
     source_wal_dir: Path | None = None,
     apply_uncertain: bool = False,
@@ -78,8 +78,8 @@ def restore(
     `data_dir/member` and `wal_dir` must not exist, except as empty mount points. `snapshot` is a file, whose hash is
     checked if `check_hash`, or the data directory of a stopped member. `bump_revision` raises the newest revision by
     that much, and marks it as compacted; `on_bump` gets the old and the new one. `on_database` is called once the
-    database is written, `on_member` for each member, `on_rescued` with what was left of a data directory. Its log may
-    be in `source_wal_dir`.
+    database is written, `on_member` with the cluster's ID for each member, `on_rescued` with what was left of a data
+    directory. Its log may be in `source_wal_dir`.
     """
     if not snapshot.is_dir():
         check_digest(snapshot, check_hash=check_hash)
@@ -100,10 +100,19 @@ def restore(
             else:
                 source = reader = open_file(snapshot)
                 stack.callback(reader.close)
-            _write_database(source, snap_dir / "db", new_cluster, version, bump_revision, on_bump)
+            if bump_revision:
+                latest = find_newest_revision(source)
+                source = RaisedSource(source, raise_revision(latest, bump_revision))
+                on_bump(latest, latest + bump_revision)
+            for key in v2store.list_children(CLUSTER_NAMESPACE):
+                v2store.delete(key, recursive=True)
+            new_cluster = with_restored_id(new_cluster, source, v2store)
+            write_database(source, snap_dir / "db", new_cluster, version)
         on_database()
-        point = _write_snap(snap_dir, new_cluster, v2store, on_member)
-        _write_log(wal_dir, new_cluster, point)
+        point = write_snap(snap_dir, new_cluster, v2store)
+        for member in new_cluster.members:
+            on_member(new_cluster.cluster_id, member)
+        write_log(wal_dir, new_cluster, point)
 
 
 def check_digest(snapshot: Path, *, check_hash: bool) -> None:
@@ -122,25 +131,10 @@ def _as_list(digest: bytes) -> str:
     return "[" + " ".join(map(str, digest)) + "]"
 
 
-def _write_database(
-    source: Source,
-    target: Path,
-    new_cluster: NewCluster,
-    version: str,
-    bump_revision: int,
-    on_bump: Callable[[int, int], None],
-) -> None:
+def write_database(source: Source, target: Path, new_cluster: NewCluster, version: str = "") -> None:
     """`version` replaces the cluster version of the source, unless it is ""."""
     names = buckets.NAMES
-    known = {key: value for items in source.iterate(names[buckets.META]) for key, value in items}
-    if bump_revision:
-        latest = find_newest_revision(source)
-        raised = latest + bump_revision
-        if raised >= REVISION_MAX:
-            raise StorageError(f"cannot bump revision {latest} by {bump_revision}: revisions end at {REVISION_MAX}")
-        on_bump(latest, raised)
-        source = RaisedSource(source, raised)
-        known[meta.SCHEDULED_COMPACT_REVISION] = encode_revision(raised, 0)
+    known = read_meta(source)
     known[meta.CONSISTENT_INDEX] = meta.encode_u64(len(new_cluster.members))
     known[meta.TERM] = meta.encode_u64(FIRST_TERM)
     known[meta.CONF_STATE] = meta.encode_conf_state(_conf_state(new_cluster))
@@ -160,20 +154,16 @@ def _write_database(
     files.sync_directory(os.fspath(target.parent))
 
 
-def _write_snap(
-    snap_dir: Path, new_cluster: NewCluster, v2store: V2Store, on_member: Callable[[Member], None]
-) -> Snapshot:
-    for path in v2store.list_children(CLUSTER_NAMESPACE):
-        v2store.delete(path, recursive=True)
+def write_snap(snap_dir: Path, new_cluster: NewCluster, v2store: V2Store) -> Snapshot:
+    """Add the members to `v2store`, which has none, and save it."""
     for member in new_cluster.members:
         v2store.create(f"{MEMBERS_PREFIX}/{format_id(member.id)}/raftAttributes", member.raft_attributes_json())
-        on_member(member)
     point = Snapshot(v2store.dump(), len(new_cluster.members), FIRST_TERM, _conf_state(new_cluster))
     Snapshotter(os.fspath(snap_dir)).save(point)
     return point
 
 
-def _write_log(wal_dir: Path, new_cluster: NewCluster, point: Snapshot) -> None:
+def write_log(wal_dir: Path, new_cluster: NewCluster, point: Snapshot) -> None:
     metadata = etcdserver_pb2.Metadata(NodeID=new_cluster.member_id, ClusterID=new_cluster.cluster_id)
     entries = new_cluster.entries()
     hard_state = HardState(FIRST_TERM, new_cluster.members[0].id, len(entries))

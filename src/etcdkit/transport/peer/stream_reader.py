@@ -36,6 +36,11 @@ MISMATCHES: Final = {
     "incompatible version": "server version incompatibility",
     "cluster ID mismatch": "cluster ID mismatch",
 }
+OTHER_CLUSTER: Final = (
+    "this peer is in another cluster. After a restore, that means that the two members have different data or flags: "
+    "restore all members with one release, from the same snapshot, with the same --bump-revision, --initial-cluster "
+    "and token"
+)
 
 
 class StreamReader:
@@ -59,6 +64,7 @@ class StreamReader:
         self._status = status
         self._down_check = down_check
         self._message_filter = message_filter
+        self._explained_id = ""  # of the last foreign cluster that was logged with OTHER_CLUSTER
         self._path = f"{kind.path}/{world.own_id}"
         self._log_info("started stream reader with remote peer")
         self._task = world.start(self._run())
@@ -149,6 +155,10 @@ class StreamReader:
                 local_member_cluster_id=format_id(self._world.identity.cluster_id),
                 error=body.refusal_text,
             )
+        theirs = body.headers.get("x-etcd-cluster-id", "")
+        if body.refusal_text == "cluster ID mismatch" and theirs != self._explained_id:
+            self._explained_id = theirs
+            log_warn(self._world.log, OTHER_CLUSTER, **self._fields(), remote_peer_cluster_id=theirs)
 
     def _log_info(self, text: str) -> None:
         log_info(self._world.log, text, **self._fields())

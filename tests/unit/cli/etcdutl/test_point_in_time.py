@@ -42,7 +42,6 @@ def test_full_archives_alone_have_times_too(tmp_path: Path, capfd: pytest.Captur
 
     printed = capfd.readouterr()
     assert "Restoring revision 2, recorded at 1970-01-01T00:02:00.000Z" in printed.out
-    assert f"snapshot restore {folder} --at=1970-01-01T00:02:59Z --data-dir=" in printed.err, "for the other members"
     assert "Warning: revisions 3 to 3 are left out" in printed.err
     assert list(Contents(tmp_path / "data/member/snap/db").entries()) == [b"2"]
     assert sorted(path.name for path in tmp_path.iterdir()) == ["archives", "data"]

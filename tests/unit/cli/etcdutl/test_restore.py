@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, PANICKED, Exit
+from etcdkit.cli.etcdutl.command.hashkv import hash_file
 from etcdkit.cli.etcdutl.main import run
-from etcdkit.storage.bolt.writer import BoltWriter
+from tests.unit.server.datadir.members import serve
 
 
 def failure_of(*words: str) -> tuple[int, str | None]:
@@ -43,19 +44,26 @@ def test_a_file_that_is_no_database_has_the_exit_code_of_a_panic(tmp_path: Path)
     assert not (tmp_path / "data").exists()
 
 
-@pytest.mark.parametrize("flag", ["--bump-revision=5", "--mark-compacted"])
-def test_a_higher_revision_and_the_compaction_go_together(flag: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("flags", ["--mark-compacted=false", "--bump-revision=0 --mark-compacted"])
+def test_a_higher_revision_and_the_compaction_go_together(flags: str, tmp_path: Path) -> None:
     expected = BAD_ARGS, "--mark-compacted required if --revision-bump > 0"
-    assert failure_of("nowhere", f"--data-dir={tmp_path / 'data'}", flag) == expected
+    assert failure_of("nowhere", f"--data-dir={tmp_path / 'data'}", *flags.split()) == expected
 
 
-@pytest.mark.parametrize("is_given", [True, False])
-def test_a_cluster_of_one_member_is_announced_unless_asked_for(is_given: bool, tmp_path: Path, capfd) -> None:
-    with open(tmp_path / "saved", "wb") as file:
-        BoltWriter(file).finish()
-    flags = ["--initial-cluster=default=http://localhost:2380"] if is_given else []
-    data_dir = tmp_path / "data"
-    run(["snapshot", "restore", str(tmp_path / "saved"), f"--data-dir={data_dir}", "--skip-hash-check", *flags])
-    printed = capfd.readouterr().err
-    assert ("cluster of ONE member" in printed) != is_given
-    assert (f"snapshot restore {tmp_path / 'saved'} --data-dir={data_dir} --name=infra0" in printed) != is_given
+@pytest.mark.parametrize(
+    ("flags", "revision", "compacted"),
+    [
+        ("", 1_000_000_003, 1_000_000_003),
+        ("--mark-compacted", 1_000_000_003, 1_000_000_003),
+        ("--bump-revision=5", 8, 8),
+        ("--bump-revision=5 --mark-compacted", 8, 8),
+        ("--bump-revision=0", 3, -1),
+    ],
+)
+def test_a_restore_bumps_and_compacts_unless_the_bump_is_0(flags, revision, compacted, tmp_path: Path) -> None:
+    serve(tmp_path, "first", "second")
+
+    run(["snapshot", "restore", str(tmp_path / "data"), f"--data-dir={tmp_path / 'new'}", *flags.split()])
+
+    found = hash_file(str(tmp_path / "new"), 0)
+    assert (found.revision, found.compact_revision) == (revision, compacted)

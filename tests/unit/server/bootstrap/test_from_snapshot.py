@@ -70,7 +70,7 @@ def test_a_member_of_ours_starts_from_it(tmp_path: Path) -> None:
     plan = new_cluster()
     try:
         check_backend(recovered, backend)
-        assert (recovered.member_id, recovered.cluster_id) == (plan.member_id, plan.cluster_id)
+        assert recovered.member_id == plan.member_id and recovered.cluster_id != plan.cluster_id
         assert recovered.hard_state == HardState(term=1, vote=plan.members[0].id, commit=3)
         assert (recovered.snapshot.index, recovered.snapshot.term) == (3, 1)
         assert recovered.snapshot.conf_state == ConfState([member.id for member in plan.members])

@@ -36,6 +36,16 @@ def test_only_the_revisions_get_one_more_record() -> None:
     assert list(raised.iterate(b"lease")) == []
 
 
+def test_the_bump_begins_at_a_compaction_that_has_removed_the_newest_records() -> None:
+    class Compacted(Records):
+        def iterate(self, bucket: bytes) -> Iterator[list[Item]]:
+            if bucket == b"meta":
+                return iter([[(b"scheduledCompactRev", encode_revision(900, 0))]])
+            return super().iterate(bucket)
+
+    assert find_newest_revision(Compacted()) == 900
+
+
 def test_a_restored_member_goes_on_from_the_raised_revision(tmp_path: Path) -> None:
     with open(tmp_path / "saved", "wb") as file:
         writer = BoltWriter(file)

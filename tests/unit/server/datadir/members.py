@@ -29,7 +29,8 @@ def serve(folder, *keys, **settings):
 
 
 def keys_of(records):
-    return [KeyValue.FromString(stored).key.decode(errors="replace") for _, stored in records]
+    """The empty record of a bump has no key."""
+    return [KeyValue.FromString(stored).key.decode(errors="replace") for _, stored in records if stored]
 
 
 def read_keys(reader):

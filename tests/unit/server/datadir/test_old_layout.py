@@ -187,7 +187,7 @@ def test_a_corrupt_pointer_is_refused_and_the_rescue_helps(old, tmp_path, conten
     pointer.unlink() if content is None else pointer.write_text(content)
     refusal = decide(inspect(old))
     assert refusal.reason == Reason.STORE_CORRUPT and str(pointer) in str(refusal)
-    follow(refusal)
+    follow(f"{refusal} --bump-revision=0")
     assert hash_file(f"{old.path}.restored", 0) == expected
 
 

@@ -14,7 +14,7 @@ def test_restored_revisions_do_not_count_although_the_log_looks_complete(tmp_pat
     """0.3.0 left no sign in the log if only the `db` of a restore was put in place."""
     data_dir = DataDir(tmp_path / "data")
     serve(tmp_path / "source", "a", "b", "c")
-    utl("snapshot", "restore", tmp_path / "source/data", f"--data-dir={tmp_path}/new")
+    utl("snapshot", "restore", tmp_path / "source/data", f"--data-dir={tmp_path}/new", "--bump-revision=0")
     data_dir.snap.mkdir(parents=True)
     shutil.copy(tmp_path / "new/member/snap/db", data_dir.db)
     serve(tmp_path, "d")

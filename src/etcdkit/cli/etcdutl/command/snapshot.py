@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from etcdkit.admin.errors import file_errors
 from etcdkit.cli.common.exits import BAD_ARGS, Exit, command_text
@@ -17,14 +16,6 @@ from etcdkit.cli.etcdutl.session import OfflineSession
 
 if TYPE_CHECKING:
     from etcdkit.admin.point_in_time import PointInTime
-
-ONE_MEMBER: Final = """\
-This directory is for a new cluster of ONE member, because --initial-cluster was not given. For a cluster of three, run
-the command on each of the three machines, with the same --initial-cluster and its own --name and URL:
-  etcdutl snapshot restore {} --data-dir={} --name=infra0 --initial-advertise-peer-urls=http://10.0.0.1:2380 \\
-    --initial-cluster=infra0=http://10.0.0.1:2380,infra1=http://10.0.0.2:2380,infra2=http://10.0.0.3:2380 \\
-    --initial-cluster-token=NEW_TOKEN --bump-revision=1000000000 --mark-compacted
-"""
 
 
 def run_save(session: OfflineSession) -> None:
@@ -61,15 +52,12 @@ def run_restore(session: CommandSession) -> None:
     from etcdkit.admin import restoration
     from etcdkit.cli.common.admin_log import PrintedLog
 
-    if bool(flags.integer("bump-revision")) != flags.boolean("mark-compacted"):
+    if flags.is_given("mark-compacted") and flags.boolean("mark-compacted") != bool(flags.integer("bump-revision")):
         raise Exit(BAD_ARGS, "--mark-compacted required if --revision-bump > 0")
     settings = session.read_settings(restoration.RestoreSettings)
     source, data_dir = flags.arguments[0], flags.string("data-dir") or f"{settings.name}.etcd"
-    words = [f"--{name}={flags.value(name)}" for name in ("history", "at", "revision") if flags.is_given(name)]
-    point = _read_point(flags) if words else None
+    point = _read_point(flags) if any(map(flags.is_given, ("history", "at", "revision"))) else None
     restoration.restore(source, data_dir, settings, point=point, log=PrintedLog())
-    if not flags.is_given("initial-cluster"):
-        print_error(ONE_MEMBER.format(shlex.join([source, *words]), shlex.quote(data_dir)))
 
 
 def _read_point(flags: ParsedFlags) -> PointInTime:

@@ -1,0 +1,67 @@
+"""Restored members get one cluster ID only if clients would read the same at each."""
+
+import pytest
+
+from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
+from etcdkit.server.bootstrap.restored_id import with_restored_id
+from etcdkit.server.bootstrap.revision_bump import RaisedSource
+from etcdkit.state.v2store import V2Store
+from etcdkit.storage.schema.revisions import encode_revision
+
+URLS = {"a": ("http://a:1",), "b": ("http://b:1",)}
+FIRST, SECOND = (encode_revision(2, 0), b"first"), (encode_revision(3, 0), b"second")
+
+
+class Content:
+    """Each bucket is a list of pages."""
+
+    def __init__(self, **buckets):
+        self._buckets = {"key": [[FIRST, SECOND]], **buckets}
+
+    def iterate(self, bucket):
+        return iter(self._buckets.get(bucket.decode(), []))
+
+
+def id_of(source, *, name="a", token="token", v2=()):
+    v2store = V2Store()
+    for path, value in v2:
+        v2store.create(path, value)
+    return with_restored_id(plan_new_cluster(URLS, name, token), source, v2store).cluster_id
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        Content(key=[[FIRST]]),
+        Content(key=[[FIRST, (SECOND[0], b"another history, at the same revision")]]),
+        Content(lease=[[(b"7", b"60")]]),
+        Content(alarm=[[(b"NOSPACE", b"")]]),
+        Content(auth=[[(b"authEnabled", b"\x01")]]),
+        Content(authUsers=[[(b"root", b"")]]),
+        Content(authRoles=[[(b"root", b"")]]),
+        Content(meta=[[(b"scheduledCompactRev", encode_revision(2, 0))]]),
+    ],
+)
+def test_other_content_gives_another_id(other):
+    assert id_of(other) != id_of(Content())
+
+
+def test_the_bump_the_token_and_v2_keys_count():
+    ids = [
+        id_of(Content()),
+        id_of(RaisedSource(Content(), 100)),
+        id_of(RaisedSource(Content(), 200)),
+        id_of(Content(), token="other"),
+        id_of(Content(), v2=[("/1/key", "one")]),
+        id_of(Content(), v2=[("/1/key", "two")]),
+    ]
+
+    assert len(set(ids)) == len(ids)
+
+
+def test_pages_the_old_cluster_and_the_own_name_do_not_count():
+    saved_elsewhere = Content(
+        key=[[FIRST], [SECOND]], members=[[(b"1", b"{}")]], meta=[[(b"consistent_index", bytes(8))]]
+    )
+
+    assert id_of(saved_elsewhere, name="b") == id_of(Content())
