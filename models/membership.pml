@@ -7,7 +7,7 @@
  *   - After a start or a repair, a member follows no leader that lacks what it has just counted as committed.
  *
  * Entries are numbered as they are created. Each knows the entries before it, so a log is just its last entry, and of
- * two entries in one log the later has the higher number. Entry 0 stands for the founding entries, one for each founder.
+ * two entries in one log the later has the higher number. Entry 0 stands for the founding entries, one per founder.
  * A late founder starts without them, and the first of them name the late founders.
  *
  * There are no queues: the appends of a term can arrive at any time, in any order, twice or never. An election is one
