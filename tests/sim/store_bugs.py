@@ -7,6 +7,7 @@ from etcdkit.state.mvcc.range_query import RangeQuery
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.watch.progress import ProgressNotifier
 from etcdkit.state.watch.response import NO_WATCHER_FIELD
+from etcdkit.storage.schema import meta
 from etcdkit.storage.wal.segment import Segment
 from tests.sim.planting import Bug, Patch
 
@@ -37,6 +38,7 @@ STORE_BUGS = {
         patch=Patch(Compaction, "_take_oldest", lambda self: right_take_oldest(self)[1:]),
         needs=lambda settings: settings.compaction_share > 0.02,
     ),
+    "the store has no voters": Bug(patch=Patch(meta, "encode_conf_state", lambda state: b"{}"), fault="has stored"),
     "a previous value is too old": Bug(
         patch=Patch(Store, "get_kv_at", lambda self, key, revision: right_get_kv_at(self, key, revision - 1)),
         needs=lambda settings: settings.watchers > 3,

@@ -2,12 +2,14 @@
 
 Rules
   * All members have the same configuration at an index, whether they got there by entries or by a snapshot.
+  * The store has the configuration of its index. Only upstream's programs read it.
   * A change concerns only the member that it names.
   * Each quorum that elects or commits overlaps each quorum of the newest committed configuration.
 """
 
 from __future__ import annotations
 
+import json
 from bisect import bisect_right
 from collections.abc import Iterable, Set
 from typing import NamedTuple
@@ -56,6 +58,12 @@ class Configurations:
     def check(self, member: int, index: int, state: ConfState) -> None:
         if _read(state) != self.get(index):
             raise InvariantError(f"{member} has {_read(state)} at index {index}, others {self.get(index)}")
+
+    def check_stored(self, member: int, index: int, stored: bytes | None) -> None:
+        fields = json.loads(stored or b"{}")
+        found = Configuration(frozenset(fields.get("voters", ())), frozenset(fields.get("learners", ())))
+        if found != self.get(index):
+            raise InvariantError(f"{member} has stored {found} at index {index}, others have {self.get(index)}")
 
     def check_overlap(self, member: int, voters: Set[int], committed: int) -> None:
         newest = self.get(committed).voters

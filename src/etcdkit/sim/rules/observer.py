@@ -38,6 +38,7 @@ from etcdkit.sim.rules.waits import WaitRules
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request.proposal import Proposal
+from etcdkit.storage.schema import buckets, meta
 
 
 class Arrival(NamedTuple):
@@ -189,6 +190,8 @@ class MemberObserver:
         member, server = self._member, self._member.server
         self._history.note_applied(self._raft.id, entry, 0, None)
         self._history.configurations.note_change(self._raft.id, entry, server.raft.conf_state)
+        stored = server.backend.get(buckets.META, meta.CONF_STATE)
+        self._history.configurations.check_stored(self._raft.id, server.backend.consistent_index, stored)
         self.look()
         check_urls(member)
         self.leading.led.period_began = self.leading.led.ticks
