@@ -6,7 +6,6 @@ import dataclasses
 import logging
 from http import HTTPStatus
 from typing import Final
-from urllib.parse import urlsplit
 
 from starlette.types import ASGIApp, Receive, Scope, Send
 
@@ -18,6 +17,7 @@ from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.ops import ServerOps
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
+from etcdkit.embed.web_guard import known_hosts
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.member_identity import MemberIdentity, are_metrics_of
 from etcdkit.server.server import Server
@@ -92,13 +92,6 @@ def add_dashboard(
         await front(scope, receive, send)
 
     return serve
-
-
-def known_hosts(config: Config) -> frozenset[str]:
-    """Return the names under which the member is known: no attacker decides where these lead."""
-    urls = (*config.advertise_client_urls, *config.listen_client_urls, *config.listen_client_http_urls)
-    names = {urlsplit(url).hostname or "" for url in urls}
-    return frozenset((names | set(config.host_whitelist)) - {"", "*"})
 
 
 def make_peer_channels(tls: MemberTls, log: logging.Logger) -> PeerChannels:

@@ -12,6 +12,7 @@ from starlette.types import Receive, Scope, Send
 from etcdkit.api.gateway.mount import SOCKET_PREFIXES, gateway_routes, note_ignored_name
 from etcdkit.api.ops.app import build_metrics_app, build_ops_app
 from etcdkit.api.ops.middleware import HttpMiddleware
+from etcdkit.api.ops.web_guard import NoWebPages
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.api.v2.plain import PlainKeys
 from etcdkit.base.ids import compute_member_id
@@ -23,6 +24,7 @@ from etcdkit.embed.peer_api import build_peer_api
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.v2_api import build_v2_api
+from etcdkit.embed.web_guard import build_web_guard
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.server import GRPC_OVERHEAD_BYTES
 from etcdkit.transport.http1.server import HttpServer
@@ -58,12 +60,13 @@ class Web:
             plain=plain,
             budget=server.budget,
         )
-        self.peers_app = build_peer_api(
+        peer_api = build_peer_api(
             server,
             TicketFile(config.member_path).load().founders,
             _find_token(server, config),
             identifies_members=tls.peer_access.identifies_members,
         )
+        self.peers_app = NoWebPages(peer_api)
         self.peers = HttpServer(self.peers_app, loop=loop)
         self.metrics = HttpServer(build_metrics_app(ops, server.log), loop=loop)
 
@@ -106,8 +109,7 @@ def _build_client_app(
     return build_ops_app(
         ops,
         server.log,
-        origins=config.cors,
-        hosts=config.host_whitelist,
+        guard=build_web_guard(config),
         names_count=lambda: has_gateway and config.client_cert_auth and server.auth.is_enabled,
         on_ignored_name=partial(note_ignored_name, api.gateway),
         more_routes=[

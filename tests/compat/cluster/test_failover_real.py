@@ -112,7 +112,7 @@ def test_only_requests_whose_clients_wait_are_retried(tmp_path):
             with leader.running.paused(), other.running.paused():
                 waiting = stack.enter_context(put_v2("waits"))
                 # With an Origin, a request takes the other of the two HTTP paths.
-                with put_v2("gone") as plain, put_v2("gone-too", Origin="http://localhost") as full:
+                with put_v2("gone") as plain, put_v2("gone-too", Origin=follower.client_url) as full:
                     wait_pending(3)
                     plain.sock.shutdown(socket.SHUT_WR)
                     full.sock.shutdown(socket.SHUT_WR)

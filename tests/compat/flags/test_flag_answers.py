@@ -27,6 +27,7 @@ LISTENING: Final = "listen tcp: "
 
 # (exit code, part of our text), and why it is not the real one's.
 DIFFERENT: Final = {
+    "--cors=": (0, ""),  # that is our default
     f"--wal-dir={LONG}": (1, "file name too long"),  # etcd panics
     "--max-snapshots=18446744073709551615": (0, ""),  # etcd panics
     "--log-level=0": (1, "unrecognized level"),  # etcd panics

@@ -82,7 +82,13 @@ def test_origins(tmp_path: Path, cors: str) -> None:
         ]
 
     both = run_on_both(tmp_path, script, flags=[f"--cors={cors}"])
-    assert both.ours == both.theirs
+    # Upstream serves a page that --cors does not list, and only keeps the response from it.
+    origins = [origin for _ in PATHS for origin in ORIGINS for _ in range(3)]
+    for origin, ours, theirs in zip(origins, both.ours, both.theirs, strict=True):
+        if cors == "*" or origin in ("", *cors.split(",")):
+            assert ours == theirs
+        else:
+            assert ours[0] == 403
     allowed = {headers.get("access-control-allow-origin") for _, headers, _ in both.ours}
     assert allowed == ({"*"} if cors == "*" else {None, "http://a.example:1", "http://b.example:2"})
 

@@ -133,7 +133,7 @@ def test_it_stops_without_a_traceback_while_a_client_waits(member: EtcdProcess, 
     with socket.socket() as client, ExitStack() as stack:
         flags = "--proxy=on", f"--initial-cluster=m={member.peer_url}"
         client.connect(("127.0.0.1", start_proxy(stack, ours_binary("etcd"), tmp_path / "p", *flags)))
-        client.sendall(b"GET /v2/keys/never?wait=true HTTP/1.1\r\nHost: p\r\n\r\n")
+        client.sendall(b"GET /v2/keys/never?wait=true HTTP/1.1\r\nHost: localhost\r\n\r\n")
         assert client.recv(12) == b"HTTP/1.1 200"
 
     assert "Traceback" not in (tmp_path / "p" / "proxy.log").read_text()

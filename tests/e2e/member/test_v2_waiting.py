@@ -19,7 +19,7 @@ from tests.patience import PATIENCE_SECONDS, wait_until
 WAITING: Final = 10_000
 # 7.5 were measured; etcd 3.4 takes 29.
 KIB_EACH_MAX: Final = 15
-REQUEST: Final = b"GET /v2/keys/a?wait=true HTTP/1.1\r\nHost: x\r\n\r\n"
+REQUEST: Final = b"GET /v2/keys/a?wait=true HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
 
 @contextmanager

@@ -15,9 +15,10 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import silent_logger
 from etcdkit.base.version import RELEASE
 from etcdkit.client.rpc.method import MAINTENANCE_STATUS
-from etcdkit.embed.dashboard import known_hosts, make_peer_channels
+from etcdkit.embed.dashboard import make_peer_channels
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
+from etcdkit.embed.web_guard import known_hosts
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch

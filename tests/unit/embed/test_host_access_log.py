@@ -25,7 +25,7 @@ def test_the_hosts_access_log_is_neither_emptied_nor_written_to(tmp_path: Path, 
         await etcd.start()
         try:
             reader, writer = await asyncio.open_connection(HOST, port)
-            writer.write(b"GET /version HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n")
+            writer.write(b"GET /version HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")
             answer = await reader.read()
             writer.close()
             return answer

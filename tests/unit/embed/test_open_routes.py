@@ -2,15 +2,12 @@
 
 import json
 import re
-from contextlib import suppress
 from fnmatch import fnmatch
 from pathlib import Path
 
-import pytest
 from google.protobuf import json_format, message_factory
 from starlette.routing import Route
 from websockets.asyncio.client import connect
-from websockets.exceptions import InvalidHandshake
 
 from etcdkit.api.dashboard.operations import CHANGES, READS, STREAMS
 from etcdkit.api.gateway.mount import GatewayRoute
@@ -79,7 +76,7 @@ async def ask(address, path, fields=None, headers=None):
 
 
 async def ask_websocket(address, path, fields):
-    async with connect(f"ws://{address}{path}", origin="http://other.example", proxy=None) as socket:
+    async with connect(f"ws://{address}{path}", proxy=None) as socket:
         await socket.send(json.dumps(fields))
         return (await socket.recv()).encode()
 
@@ -127,7 +124,7 @@ def test_the_manual_lists_each_route_that_needs_no_login(tmp_path, monkeypatch):
             async with served(services.muxes[0]) as clients, served(services.muxes[1]) as peers:
                 await enable_authentication(clients)
                 of_clients.extend((await ask_client_port(clients)).items())
-                for route in services._web.peers_app.routes:
+                for route in services._web.peers_app.inner.routes:
                     if "/promote" not in route.path:
                         of_peers.append((route.path, await ask(peers, route.path)))
                 path = f"/members/promote/{server.member_id}"
@@ -139,21 +136,3 @@ def test_the_manual_lists_each_route_that_needs_no_login(tmp_path, monkeypatch):
 
     check_listed("client", of_clients)
     check_listed("peer", of_peers)
-
-
-@pytest.mark.parametrize(("defence", "is_open"), [("cors", True), ("authentication", False), ("no gateway", False)])
-def test_what_stops_a_web_page(tmp_path, defence, is_open):
-    settings = {"cors": ("http://own.example",), "enable_grpc_gateway": defence != "no gateway", "bcrypt_cost": 4}
-
-    async def scenario():
-        async with running_services(tmp_path, **settings) as (server, services), served(services.muxes[0]) as address:
-            if defence == "authentication":
-                await enable_authentication(address)
-            await ask(address, "/v3/kv/put", KEY, {"Origin": "http://other.example", "Content-Type": "text/plain"})
-            assert (server.store.current_revision > 1) == is_open
-            may_watch = False
-            with suppress(InvalidHandshake):
-                may_watch = b"canceled" not in await ask_websocket(address, "/v3/watch", FIELDS)
-            assert may_watch == is_open
-
-    run(scenario())

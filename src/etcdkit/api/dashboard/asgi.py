@@ -18,7 +18,8 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from etcdkit.api.dashboard.app import BODY_BYTES_MAX, PREFIX, Dashboard, DashboardRequest, Reply
 from etcdkit.api.dashboard.calls import ClusterCalls
-from etcdkit.api.dashboard.guard import ANY_PAGE_OF_OURS, Guard, is_loopback, is_safe_host
+from etcdkit.api.dashboard.guard import ANY_PAGE_OF_OURS, Guard
+from etcdkit.api.ops.host_name import is_loopback, is_safe_host
 
 LOCAL: Final = "loopback"
 ALL: Final = "true"

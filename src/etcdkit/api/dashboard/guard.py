@@ -14,11 +14,9 @@ from __future__ import annotations
 
 import hmac
 from collections.abc import Callable, Mapping
-from ipaddress import ip_address
 from typing import Final, NamedTuple
 
 from etcdkit.api.ops.host_name import host_name
-from etcdkit.base.urls import is_address
 
 HEADER: Final = "x-etcd-dashboard"
 # What a member expects in the header.
@@ -56,24 +54,3 @@ class Guard:
         if headers.get("origin", own) != own or headers.get("sec-fetch-site", "same-origin") != "same-origin":
             return GuardRefusal(403, "Pages of other origins may not ask the dashboard.")
         return None
-
-
-def is_safe_host(host: str, names: frozenset[str]) -> bool:
-    """Return whether a page under this Host can only come from us: an address, `localhost`, or one of `names`.
-
-    An attacker can let their own name point to this machine, but no address and no `localhost`.
-    """
-    name = host_name(host)
-    return name == "localhost" or name in names or is_address(name)
-
-
-def is_loopback(address: str) -> bool:
-    """Return whether a client's address is that of the same machine. A client on a unix socket has none."""
-    if not address:
-        return True
-    try:
-        found = ip_address(address.strip("[]"))
-    except ValueError:
-        return False
-    mapped = getattr(found, "ipv4_mapped", None)
-    return (mapped or found).is_loopback

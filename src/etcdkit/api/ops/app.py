@@ -1,6 +1,6 @@
 """The HTTP/1.1 application of the client port: operations endpoints, and routes that are added to them.
 
-    app = build_ops_app(source, log, origins=config.cors, hosts=config.host_whitelist)
+    app = build_ops_app(source, log, guard=build_web_guard(config))
 
 `ops_routes` returns only the endpoints, for an application with other routes (the v2 API, the JSON gateway).
 `build_metrics_app` is the application of `--listen-metrics-urls`: metrics and health, nothing else.
@@ -24,6 +24,7 @@ from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.ops.probes import LIVEZ_CHECKS, READYZ_CHECKS, ProbeEndpoint
 from etcdkit.api.ops.responses import json_response, not_found, only_get, version_body
 from etcdkit.api.ops.source import HealthSource, OpsSource
+from etcdkit.api.ops.web_guard import WebGuard
 from etcdkit.server.metrics.text_format import CONTENT_TYPE
 
 # Every method reaches the endpoint, because the endpoint refuses with Go's text.
@@ -34,16 +35,13 @@ def build_ops_app(
     source: OpsSource,
     log: logging.Logger,
     *,
-    origins: Sequence[str] = ("*",),
-    hosts: Sequence[str] = ("*",),
+    guard: WebGuard | None = None,
     names_count: Callable[[], bool] = lambda: False,
     on_ignored_name: Callable[[Scope], None] = lambda scope: None,
     more_routes: Sequence[BaseRoute] = (),
 ) -> HttpMiddleware:
     routes = [*ops_routes(source, log), *more_routes]
-    return HttpMiddleware(
-        application(routes), origins=origins, hosts=hosts, names_count=names_count, on_ignored_name=on_ignored_name
-    )
+    return HttpMiddleware(application(routes), guard=guard, names_count=names_count, on_ignored_name=on_ignored_name)
 
 
 def build_metrics_app(source: HealthSource, log: logging.Logger) -> ASGIApp:

@@ -1,34 +1,27 @@
-"""The middleware in front of every HTTP/1.1 endpoint of the client port: CORS, host whitelist, paths as in Go's mux.
+"""The middleware in front of every HTTP/1.1 endpoint of the client port: `web_guard`, CORS, paths as in Go's mux.
 
-Every answer has the three CORS headers, and OPTIONS is answered here with 200, as in etcd. A Host that is not on the
-whitelist gets 421 (DNS rebinding, CVE-2018-5702); with TLS the certificate already identifies the server, so the Host
-is not checked. The gateway ignores the common name of a client's certificate (CVE-2018-16886): if common names are
-users, a client that has one gets 400 there, instead of being treated as a client without a user.
+Every answer has the three CORS headers, and OPTIONS is answered here with 200, as in etcd.
+
+The gateway ignores the common name of a client's certificate (CVE-2018-16886): if common names are users, a client
+that has one gets 400 there, instead of being treated as a client without a user.
 """
 
 from __future__ import annotations
 
-import json
 import posixpath
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Final
 from urllib.parse import quote
 
 from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from etcdkit.api.ops.host_name import host_name
 from etcdkit.api.ops.responses import error_response
+from etcdkit.api.ops.web_guard import WebGuard
 
 # The paths of the JSON gateway. The prefix before 3.4 is rewritten to the new one, as in etcd.
 PREFIX: Final = "/v3/"
 BETA_PREFIX: Final = "/v3beta/"
-ALLOWED_METHODS: Final = "POST, GET, OPTIONS, PUT, DELETE"
-ALLOWED_HEADERS: Final = "accept, content-type, authorization"
-REBINDING_TEXT: Final = (
-    "This member is not known under the host name %s, so it does not answer (DNS rebinding, CVE-2018-5702).\n"
-    "Use a name that --host-whitelist allows, add this one to it, or use TLS."
-)
 
 IGNORED_NAME_TEXT: Final = (
     "CommonName of client sending a request against gateway will be ignored and not used as expected"
@@ -52,24 +45,20 @@ class HttpMiddleware:
         self,
         inner: ASGIApp,
         *,
-        origins: Sequence[str] = ("*",),
-        hosts: Sequence[str] = ("*",),
+        guard: WebGuard | None = None,
         names_count: Callable[[], bool] = _no_names_count,
         on_ignored_name: Callable[[Scope], None] = lambda scope: None,
     ) -> None:
         """`names_count` returns whether common names in client certificates are users at present."""
         self._inner = inner
-        self._origins = frozenset(origins)
-        self._hosts = frozenset(hosts)
-        self._is_any_host = "*" in self._hosts or not self._hosts.difference(("",))
+        self.guard = guard or WebGuard()
         self._names_count = names_count
         self._on_ignored_name = on_ignored_name
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         headers = Headers(scope=scope)
-        host = headers.get("host", "")
-        if scope.get("scheme") not in ("https", "wss") and not self.is_host_allowed(host):
-            await error_response(REBINDING_TEXT % json.dumps(host_name(host)), 421)(scope, receive, send)
+        if refusal := self.guard.find_refusal(scope, headers):
+            await refusal(scope, receive, send)
             return
         if self._is_name_ignored(scope):
             self._on_ignored_name(scope)
@@ -78,7 +67,7 @@ class HttpMiddleware:
         if scope["type"] != "http":
             await self._inner(scope, receive, send)
             return
-        respond = _with_headers(send, self.cors_headers(headers.get("origin", "")))
+        respond = _with_headers(send, self.guard.cors_headers(headers.get("origin", "")))
         if scope["method"] == "OPTIONS":
             await respond({"type": "http.response.start", "status": 200, "headers": [(b"content-length", b"0")]})
             await respond({"type": "http.response.body", "body": b""})
@@ -94,24 +83,6 @@ class HttpMiddleware:
         if not scope.get("state", {}).get(COMMON_NAME) or not is_gateway_path(scope["path"]):
             return False
         return self._names_count()
-
-    def is_host_allowed(self, host: str) -> bool:
-        """Return whether the Host of a request without TLS is on the whitelist."""
-        return self._is_any_host or host_name(host) in self._hosts
-
-    def cors_headers(self, origin: str) -> list[tuple[bytes, bytes]]:
-        """Return the headers that allow a page from `origin` to read the answer."""
-        if not self._origins or "*" in self._origins:
-            allowed = "*"
-        elif origin in self._origins:
-            allowed = origin
-        else:
-            return []
-        return [
-            (b"access-control-allow-methods", ALLOWED_METHODS.encode()),
-            (b"access-control-allow-origin", allowed.encode()),
-            (b"access-control-allow-headers", ALLOWED_HEADERS.encode()),
-        ]
 
 
 def _with_headers(send: Send, extra: list[tuple[bytes, bytes]]) -> Send:

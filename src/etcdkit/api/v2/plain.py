@@ -11,6 +11,7 @@ from functools import partial
 from typing import Final
 from urllib.parse import unquote_to_bytes
 
+from etcdkit.api.ops.host_name import is_loopback
 from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.traffic.load import LARGE_BYTES
 from etcdkit.api.traffic.traffic import Traffic
@@ -39,11 +40,11 @@ class PlainKeys:
         """`is_stopped` returns whether the member has failed or stopped: then it repeats no answers."""
         self._keys = keys
         self._v2store = v2store
-        self._middleware = middleware
+        self._guard = middleware.guard
         self._is_stopped = is_stopped
         self._traffic = traffic
         self._is_off = traffic.limits is not None or (traffic.audit is not None and traffic.audit.has_reads)
-        self._fields = b"".join([b"%s: %s\r\n" % (name.title(), value) for name, value in middleware.cors_headers("")])
+        self._fields = b"".join([b"%s: %s\r\n" % (name.title(), value) for name, value in self._guard.cors_headers("")])
 
     def serve(self, request: HttpRequest, reply: PlainReply) -> bool:
         """Start to answer a request to a key; see `PlainService`."""
@@ -64,8 +65,9 @@ class PlainKeys:
             return False
         if request.query and b"stream" in unquote_to_bytes(request.query):
             return False
-        is_host_allowed = self._middleware.is_host_allowed(headers[b"host"].decode())
-        if not (is_host_allowed or reply.is_secure):
+        host = headers[b"host"].decode()
+        is_host_allowed = self._guard.allows_host(host, is_local=True)
+        if not (is_host_allowed or reply.is_secure or self._guard.allows_host(host, is_local=_is_local(reply))):
             return False
         reply.open()
         visit = self._begin(request, reply)
@@ -81,8 +83,8 @@ class PlainKeys:
             if visit is not None:
                 visit.note_end(outcome, True)
             sent = reply.send(outcome.status, self._fields + outcome.fields, outcome.body)
-            # Not cached: responses with a `ttl`, which counts down, and those whose Host is allowed only because of
-            # TLS.
+            # Not cached: responses with a `ttl`, which counts down, and those whose Host is allowed only on this
+            # connection.
             is_lasting = request.method == "GET" and outcome.status == 200 and b'"ttl":' not in sent
             if is_lasting and is_host_allowed and not request.query and len(sent) <= REMEMBERED_BYTES_MAX:
                 request.answer = PlainAnswer(self._state(), sent)
@@ -114,6 +116,10 @@ class PlainKeys:
         reply.start(waiting.head.status, self._fields + waiting.head.fields)
         waiting.watcher.wake = client.tell
         client.tell()  # events that happened before
+
+
+def _is_local(reply: PlainReply) -> bool:
+    return is_loopback(reply.peer.rpartition(":")[0])
 
 
 class _WaitingClient:

@@ -135,8 +135,8 @@ class Config(ServerSettings):
     cipher_suites: tuple[str, ...] = ()
     tls_min_version: str = "TLS1.2"
     tls_max_version: str = ""
-    cors: tuple[str, ...] = ("*",)
-    host_whitelist: tuple[str, ...] = ("*",)
+    cors: tuple[str, ...] = ()
+    host_whitelist: tuple[str, ...] = ()
 
     # Auth
     initial_root_password_file: str = ""

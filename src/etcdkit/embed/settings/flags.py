@@ -131,11 +131,10 @@ def _parse_scalar(kind: str, text: str) -> float:
 
 
 def _parse_url_list(flag: ServerFlag, text: str) -> tuple[str, ...]:
-    """Return the URLs. An empty list means the default, as in etcd, except for --cors."""
-    if flag.kind == "urls-or-star":
-        if text == "*":
-            return ("*",)
-    elif not text:
+    """Return the URLs. An empty list means the default, as in etcd."""
+    if flag.kind == "urls-or-star" and text == "*":
+        return ("*",)
+    if not text:
         return parse_urls(flag.default) if flag.default else ()
     try:
         return parse_urls(text)

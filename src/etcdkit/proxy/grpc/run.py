@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from starlette.routing import BaseRoute
 
+from etcdkit.api.ops.web_guard import NoWebPages
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
@@ -104,7 +105,7 @@ class GrpcProxy:
         itself = self._open_client([settings.advertise_address], clients_tls) if settings.advertise_address else None
         grpc, metrics = self._build_grpc(members, client)
         tls = TlsClient(members_tls, loop=self._loop) if members_tls else None
-        app = ProxyHttp(members, client, itself, metrics, tls, log).app(self._pprof_routes())
+        app = NoWebPages(ProxyHttp(members, client, itself, metrics, tls, log).app(self._pprof_routes()))
         await listener.start(self._make_mux(grpc, app, clients_tls))
         if settings.metrics_address:
             await self._serve_metrics(app, clients_tls)

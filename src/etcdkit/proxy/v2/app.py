@@ -15,7 +15,6 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
-from collections.abc import Sequence
 from time import monotonic
 from typing import Final
 
@@ -25,6 +24,7 @@ from starlette.types import Message, Receive, Scope, Send
 
 from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.ops.responses import json_response, only_get
+from etcdkit.api.ops.web_guard import WebGuard
 from etcdkit.base.log import log_info
 from etcdkit.proxy.v2.director import Director, UpstreamEndpoint
 from etcdkit.proxy.v2.metrics import FAILED_GETTING, FAILED_SENDING, ZERO_ENDPOINTS, RequestCounts
@@ -68,15 +68,14 @@ class V2Proxy:
         upstream: Upstream,
         *,
         is_readonly: bool,
-        origins: Sequence[str] = ("*",),
+        guard: WebGuard | None = None,
         log: logging.Logger,
     ) -> None:
-        """`origins` are those that CORS allows."""
         self._director = director
         self._upstream = upstream
         self._is_readonly = is_readonly
         self._log = log
-        self._middleware = HttpMiddleware(self._respond, origins=origins)
+        self._middleware = HttpMiddleware(self._respond, guard=guard)
         self.counts = RequestCounts()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -177,7 +176,8 @@ async def _wait_disconnect(receive: Receive) -> None:
 
 def _request_of(scope: Scope, body: bytes) -> ProxiedRequest:
     query = scope["query_string"]
-    dropped = HOP_FIELDS | {FORWARDED_FOR, b"content-length"}
+    # The proxy has accepted the Origin. A member would judge it again, by its own --cors.
+    dropped = HOP_FIELDS | {FORWARDED_FOR, b"content-length", b"origin"}
     headers = [(name, value) for name, value in scope["headers"] if name not in dropped]
     if scope["client"]:
         path = [value for name, value in scope["headers"] if name == FORWARDED_FOR]

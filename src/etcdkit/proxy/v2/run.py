@@ -17,6 +17,7 @@ from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
 from etcdkit.embed.settings.protection import check_client_certificates
 from etcdkit.embed.tls import MemberTls
+from etcdkit.embed.web_guard import build_web_guard
 from etcdkit.proxy.v2.app import V2Proxy
 from etcdkit.proxy.v2.director import Director
 from etcdkit.proxy.v2.members import FILE_NAME, KnownMembers, read_cluster_file
@@ -55,7 +56,7 @@ async def serve_v2_proxy(
         read=_seconds(config.proxy_read_timeout_ms) or None,
     )
     upstream = Upstream(tls.client_of_members(), timeouts)
-    proxy = V2Proxy(director, upstream, is_readonly=config.proxy == READONLY, origins=config.cors, log=log)
+    proxy = V2Proxy(director, upstream, is_readonly=config.proxy == READONLY, guard=build_web_guard(config), log=log)
     server = HttpServer(proxy, loop=loop)
     await director.refresh()
     listeners = [_make_listener(url, server, tls, loop, log) for url in config.listen_client_urls]

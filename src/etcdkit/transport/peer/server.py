@@ -66,6 +66,9 @@ class PeerServer:
 
     def begin(self, request: RequestHead, connection: PeerConnection) -> Handler | None:
         """Return the request's handler, or None if it has been answered already."""
+        if _is_from_browser(request):
+            connection.answer(403, "Web pages may not send requests to this port.")
+            return None
         if request.path == PROBE_PATH:
             connection.answer(200, format_answer(time.time()))
             return None
@@ -174,6 +177,11 @@ class PeerServer:
             remote_peer_server_minimum_cluster_version=min_cluster_version(request.headers),
             **fields,
         )
+
+
+def _is_from_browser(request: RequestHead) -> bool:
+    """After DNS rebinding, a page's GET has no Origin, and could open a stream. No member calls itself Mozilla."""
+    return "origin" in request.headers or request.headers.get("user-agent", "").startswith("Mozilla/")
 
 
 def _split_stream_path(path: str) -> tuple[StreamKind | None, str]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.api.dashboard.guard import HEADER, Guard, is_loopback, is_safe_host
+from etcdkit.api.dashboard.guard import HEADER, Guard
+from etcdkit.api.ops.host_name import is_loopback, is_safe_host
 
 HOST = "127.0.0.1:2379"
 GUARD = Guard("secret", lambda host: is_safe_host(host, frozenset({"etcd.example"})))

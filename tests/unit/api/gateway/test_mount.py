@@ -6,6 +6,7 @@ import logging
 
 from etcdkit.api.gateway.mount import gateway_routes
 from etcdkit.api.ops.app import build_ops_app
+from etcdkit.api.ops.web_guard import WebGuard
 from etcdkit.api.v3.local import LocalMethods
 from tests.unit.api.gateway.asgi import FakeClient
 from tests.unit.api.ops.asgi import FakeMember, call
@@ -27,7 +28,9 @@ def test_its_paths_are_below_its_prefixes_only() -> None:
 def test_a_foreign_host_gets_no_socket_either() -> None:
     async def scenario() -> None:
         routes = gateway_routes(LocalMethods({}), message_bytes_max=100, txn_ops_max=128)
-        app = build_ops_app(FakeMember(), logging.getLogger("test"), hosts=("good",), more_routes=routes)
+        app = build_ops_app(
+            FakeMember(), logging.getLogger("test"), guard=WebGuard(whitelist=("good",)), more_routes=routes
+        )
         client = FakeClient("/v3/watch", headers={"host": "evil"})
         client.scope |= {"type": "websocket", "scheme": "ws", "extensions": {"websocket.http.response": {}}}
         client.incoming.put_nowait({"type": "websocket.connect"})

@@ -11,6 +11,7 @@ import pytest
 from etcdkit.api.ops.app import build_metrics_app, build_ops_app
 from etcdkit.api.ops.middleware import clean_path
 from etcdkit.api.ops.source import RaisedAlarm
+from etcdkit.api.ops.web_guard import WebGuard
 from etcdkit.base.errors import NoLeader, Timeout
 from etcdkit.base.log import silent_logger
 from tests.unit.api.ops.asgi import FakeMember, Reply, call
@@ -214,7 +215,7 @@ def test_cors_is_on_every_answer_and_options_ends_there() -> None:
 
 @pytest.mark.parametrize(("origin", "allowed"), [("http://a", "http://a"), ("http://b", None), ("", None)])
 def test_origins(origin: str, allowed: str | None) -> None:
-    app = build_ops_app(FakeMember(), silent_logger(), origins=("http://a",))
+    app = build_ops_app(FakeMember(), silent_logger(), guard=WebGuard(origins=("http://a",)))
 
     reply = call(app, "/version", headers={"Origin": origin} if origin else {})
 
@@ -233,7 +234,7 @@ def test_origins(origin: str, allowed: str | None) -> None:
     ],
 )
 def test_host_whitelist(host: str, scheme: str, status: int) -> None:
-    app = build_ops_app(FakeMember(), silent_logger(), hosts=("a", "::1"))
+    app = build_ops_app(FakeMember(), silent_logger(), guard=WebGuard(whitelist=("a", "::1")))
 
     reply = call(app, "/version", headers={"Host": host}, scheme=scheme)
 

@@ -98,7 +98,7 @@ def test_a_profile_that_nobody_waits_for_any_more_is_over(member: tuple[EtcdProc
     has_begun = False
     while not has_begun:
         with socket.create_connection((host, int(port))) as gone:
-            gone.sendall(b"GET /debug/pprof/profile?seconds=3000 HTTP/1.1\r\nHost: x\r\n\r\n")
+            gone.sendall(b"GET /debug/pprof/profile?seconds=3000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
             has_begun = get(f"{url}=0.01")[0] != 200
         assert time.monotonic() < give_up, "it never begins"
     while get(f"{url}=0.01")[0] != 200:

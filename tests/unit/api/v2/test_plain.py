@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from etcdkit.api.ops.middleware import HttpMiddleware
+from etcdkit.api.ops.web_guard import WebGuard
 from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.v2.exchange import HttpResponse
 from etcdkit.api.v2.keys import Proposed
@@ -195,7 +196,7 @@ def test_users_are_checked_by_the_application(tmp_path: Path) -> None:
 def test_unknown_hosts_get_nothing_without_tls(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with running_server(tmp_path) as (server, _):
-            middleware = HttpMiddleware(V2Api(server)._app, hosts=("member",))
+            middleware = HttpMiddleware(V2Api(server)._app, guard=WebGuard(whitelist=("member",)))
             secure, plain = (Connection(server, middleware, is_secure=is_secure) for is_secure in (True, False))
             plain._reader = secure._reader  # what a server remembers it does for all connections
             await secure.ask("PUT", "/v2/keys/a", b"value=1")

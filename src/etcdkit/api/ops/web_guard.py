@@ -1,0 +1,114 @@
+"""The guard against web pages. A browser lets each page send requests to all that it can reach, also to localhost.
+
+    Origin   names the page. It must be in --cors, or be this very server                                   403
+    Host     shows DNS rebinding (CVE-2018-5702): a page's own name leads here, so that it needs no Origin  421
+
+With TLS, the certificate has shown that the Host is ours. Without TLS, a Host is checked against --host-whitelist; if
+that is empty, only a port on loopback checks it, because the names of other ports are not all known. Probes and metrics
+are then left out: a sidecar forwards them under any name.
+
+Upstream lets all pages send requests, and only decides which of them may read the responses.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from starlette.datastructures import Headers
+from starlette.responses import Response
+from starlette.types import ASGIApp, Receive, Scope, Send
+
+from etcdkit.api.ops.host_name import host_name, is_loopback, is_safe_host
+from etcdkit.api.ops.responses import error_response
+
+ANY: Final = "*"
+ALLOWED_METHODS: Final = b"POST, GET, OPTIONS, PUT, DELETE"
+ALLOWED_HEADERS: Final = b"accept, content-type, authorization"
+REBINDING_TEXT: Final = (
+    "This member is not known under the host name %s, so it does not answer (DNS rebinding, CVE-2018-5702).\n"
+    "Use a name that --host-whitelist allows, add this one to it, or use TLS."
+)
+FOREIGN_ORIGIN_TEXT: Final = "Web pages of the origin %s may not send requests here. To allow them, add it to --cors."
+NO_PAGES_TEXT: Final = "Web pages may not send requests to this port."
+_MONITORING_PATH: Final = re.compile(r"/health|/metrics|/(livez|readyz)(/\w+)?")
+# --cors needs a port, but a browser leaves out the default one.
+_DEFAULT_PORT: Final = re.compile(r"^(http://.*):80$|^(https://.*):443$")
+
+
+class WebGuard:
+    """The rules for the client ports of one member or v2 proxy."""
+
+    def __init__(
+        self,
+        *,
+        origins: Iterable[str] = (),
+        whitelist: Iterable[str] = (),
+        own_names: Iterable[str] = (),
+        has_loopback_port: bool = False,
+    ) -> None:
+        """`own_names` count beside addresses and `localhost`."""
+        self._origins = frozenset(map(_normalize, origins))
+        self._whitelist = frozenset(whitelist) - {""}
+        self._own_names = frozenset(name.lower() for name in (*own_names, *self._whitelist)) - {ANY}
+        self._has_loopback_port = has_loopback_port
+
+    def find_refusal(self, scope: Scope, headers: Headers) -> Response | None:
+        """Return the response to a request or WebSocket that is not served."""
+        host, origin = headers.get("host", ""), headers.get("origin", "")
+        is_secure = scope.get("scheme") in ("https", "wss")
+        if not is_secure:
+            address, port = scope.get("server") or ("", None)  # a unix socket has no port
+            is_local = port is not None and is_loopback(address) and not _MONITORING_PATH.fullmatch(scope["path"])
+            if not self.allows_host(host, is_local=is_local):
+                return error_response(REBINDING_TEXT % json.dumps(host_name(host)), 421)
+        if origin and not (self._is_listed(origin) or self._is_own(origin.lower(), host.lower(), is_secure=is_secure)):
+            return error_response(FOREIGN_ORIGIN_TEXT % json.dumps(origin), 403)
+        return None
+
+    def allows_host(self, host: str, *, is_local: bool) -> bool:
+        """Return whether a request without TLS may have this Host. `is_local`: it has come over loopback."""
+        if self._whitelist:
+            return ANY in self._whitelist or host_name(host) in self._whitelist
+        # Every browser sends a Host; HTTP/1.0 clients need not.
+        return not (is_local and self._has_loopback_port and host) or is_safe_host(host, self._own_names)
+
+    def _is_listed(self, origin: str) -> bool:
+        return ANY in self._origins or _normalize(origin) in self._origins
+
+    def _is_own(self, origin: str, host: str, *, is_secure: bool) -> bool:
+        if is_secure:
+            return origin == f"https://{host}"
+        # https: a proxy in front has ended the TLS.
+        return origin in (f"http://{host}", f"https://{host}") and is_safe_host(host, self._own_names)
+
+    def cors_headers(self, origin: str) -> list[tuple[bytes, bytes]]:
+        """Return the headers that allow a page from `origin` to read the answer."""
+        if not self._origins or ANY in self._origins:
+            allowed = ANY
+        elif self._is_listed(origin):
+            allowed = origin
+        else:
+            return []
+        return [
+            (b"access-control-allow-methods", ALLOWED_METHODS),
+            (b"access-control-allow-origin", allowed.encode()),
+            (b"access-control-allow-headers", ALLOWED_HEADERS),
+        ]
+
+
+def _normalize(origin: str) -> str:
+    return _DEFAULT_PORT.sub(r"\1\2", origin.lower())
+
+
+class NoWebPages:
+    """An ASGI application in front of a port for which no page is written: it refuses every Origin."""
+
+    def __init__(self, inner: ASGIApp) -> None:
+        self.inner = inner
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        app = error_response(NO_PAGES_TEXT, 403) if "origin" in Headers(scope=scope) else self.inner
+        await app(scope, receive, send)
