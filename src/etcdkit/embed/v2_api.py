@@ -50,5 +50,5 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince, traf
         is_authentication_on=lambda: server.auth.is_enabled,
     )
     stats = StatsHandler(server.raft, server.membership, v2store, server.peers.network, leader_since, time.time_ns)
-    keys = KeysHandler(server.v2_keys, access, server.cluster_id)
+    keys = KeysHandler(server.v2_keys, access, server.cluster_id, v2store.watchers, server.auth.open_streams)
     return V2Api(v2_routes(keys, members, stats, AuthHandler(auth, access, server.cluster_id), traffic), keys)

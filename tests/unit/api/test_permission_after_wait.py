@@ -70,9 +70,9 @@ async def find_denied(world, place, names, change):
     async with place(world):
         calls = {name: asyncio.ensure_future(world.is_denied(name)) for name in sorted(names)}
         await world.settle()
+        assert [name for name, call in calls.items() if call.done()] == [], "these do not wait here"
         if change is not None:
             await world.change(change)
-        assert [name for name, call in calls.items() if call.done()] == [], "these do not wait here"
     before = world.state()
     denied = {name for name, call in calls.items() if await call}
     return denied, world.state() != before
@@ -175,18 +175,16 @@ def test_a_lost_proposal_is_not_retried_for_an_old_password(tmp_path):
     run(scenario())
 
 
-def test_a_running_watch_and_snapshot_go_on(tmp_path):
+def test_a_running_snapshot_goes_on(tmp_path):
     async def scenario():
         async with open_world(tmp_path, V3World) as world:
             for _ in range(12):  # more than the connection holds
                 await world.apply(kinds.PUT, pb.PutRequest(key=b"large", value=bytes(1 << 20)))
-            watch, snapshot = await world.open("Watch/Watch"), await world.open("Maintenance/Snapshot")
-            await watch.read()
+            snapshot = await world.open("Maintenance/Snapshot")
             await snapshot.read()
             await world.change("user")
             await world.apply(kinds.PUT, pb.PutRequest(value=b"written later", **KEY))
 
-            assert b"written later" in await watch.read()
             blobs = [pb.SnapshotResponse.FromString(message) async for message in snapshot]
             assert blobs[-1].remaining_bytes == 0
             assert not any(b"written later" in each.blob for each in blobs)

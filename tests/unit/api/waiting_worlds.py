@@ -21,7 +21,9 @@ from tests.unit.embed.running_server import running_services
 from tests.unit.event_loop import until
 
 OLD, NEW = (bcrypt.hashpw(password, bcrypt.gensalt(4)) for password in (b"old", b"new"))
-DENIAL = re.compile("user name is empty|invalid auth token|permission denied|authentication failed|auth store is old")
+DENIAL = re.compile(
+    "user name is empty|invalid auth token|permission denied|authentication failed|auth store is old|was withdrawn"
+)
 KEY = {"key": b"first/key"}
 PUT = {"request_put": {"key": b"other"}}
 LEADER = {"leader": {"name": b"x", "key": b"x/7", "rev": 1, "lease": 7}}

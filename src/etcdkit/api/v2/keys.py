@@ -4,6 +4,8 @@
     GET ?wait=true        the next event, or a stream        -> Waiting
     PUT POST DELETE, GET ?quorum=true    through the log     -> Proposed
 
+A wait whose access is withdrawn ends without an event, because its status is sent. The client asks again, and gets 401.
+
 This module has no sockets and no tasks: `app` sends the outcome to the client.
 
 Upstream: etcdserver/api/v2http/client.go (keysHandler).
@@ -26,12 +28,14 @@ from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.requests.v2_keys import V2Keys
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.v2_requests import V2Answer
+from etcdkit.state.auth.open_streams import OpenStreams
 from etcdkit.state.v2store import V2Error, V2Event, V2Watcher
 from etcdkit.state.v2store import errors as codes
 from etcdkit.state.v2store.codec import encode_answer, encode_string
 from etcdkit.state.v2store.event import COMPARE_AND_SWAP, CREATE, SET, UPDATE
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.state.v2store.store import KEYS_NAMESPACE
+from etcdkit.state.v2store.watchers import WatcherHub
 from etcdkit.transport.http1.plain import HttpRequest
 
 METHODS: Final = ("HEAD", "GET", "PUT", "POST", "DELETE")
@@ -86,21 +90,24 @@ class Proposed:
 class Waiting:
     """A client that waits for events. Send `head` at once; `watcher.wake` is called when there are events."""
 
-    __slots__ = ("watcher", "head", "_handler")
+    __slots__ = ("watcher", "head", "_handler", "_guard_id")
 
-    def __init__(self, watcher: V2Watcher, head: HttpResponse, handler: KeysHandler) -> None:
+    def __init__(self, watcher: V2Watcher, head: HttpResponse, handler: KeysHandler, guard_id: int) -> None:
         self.watcher = watcher
         self.head = head
+        self._guard_id = guard_id
         self._handler = handler
 
     def take_body(self) -> bytes:
         """Return the events that have arrived."""
         events = self.watcher.take_events()
+        if self.watcher.is_over:
+            self.forget()
         return self._handler.tell(events[0]) if len(events) == 1 else b"".join(map(self._handler.tell, events))
 
     def forget(self) -> None:
-        """The client has disconnected."""
-        self._handler.forget(self.watcher)
+        """The wait is over, or its client has disconnected."""
+        self._handler.forget(self.watcher, self._guard_id)
 
 
 Outcome = HttpResponse | Proposed | Waiting
@@ -109,7 +116,11 @@ Outcome = HttpResponse | Proposed | Waiting
 class KeysHandler:
     """The handler of one member."""
 
-    def __init__(self, keys: V2Keys, access: V2Access, cluster_id: int) -> None:
+    def __init__(
+        self, keys: V2Keys, access: V2Access, cluster_id: int, watchers: WatcherHub, open_streams: OpenStreams
+    ) -> None:
+        self._watchers = watchers
+        self._open_streams = open_streams
         self._keys = keys
         self._access = access
         self._told: tuple[V2Event, bytes] | None = None  # the last event that clients waited for, and its JSON
@@ -144,20 +155,24 @@ class KeysHandler:
             request.method = "QGET"
         if request.method in ("GET", "HEAD"):
             if request.is_wait:
-                return self._wait(request)
+                return self._wait(request, recheck)
             return self.show(self._keys.get(request.path, recursive=request.is_recursive))
         proposed = Proposed(self, hides_nodes)
         self._keys.propose(request, proposed.finish, proposed.is_wanted, recheck)
         return proposed
 
-    def _wait(self, request: RequestV2) -> Waiting:
+    def _wait(self, request: RequestV2, recheck: Recheck) -> Waiting:
         watcher = self._keys.watch(
             request.path,
             is_recursive=request.is_recursive,
             is_stream=request.is_stream,
             since_index=request.since_index,
         )
-        return Waiting(watcher, HttpResponse(200, self._head(watcher.start_index)), self)
+        guard_id = self._open_streams.add(recheck, partial(self._withdraw, watcher))
+        return Waiting(watcher, HttpResponse(200, self._head(watcher.start_index)), self, guard_id)
+
+    def _withdraw(self, watcher: V2Watcher, error: EtcdError) -> None:
+        self._watchers.end(watcher)
 
     def raft_state(self) -> tuple[int, int]:
         """Return the log's index and term for the response headers."""
@@ -169,8 +184,9 @@ class KeysHandler:
             self._told = event, f"{encode_answer(event)}\n".encode()
         return self._told[1]
 
-    def forget(self, watcher: V2Watcher) -> None:
+    def forget(self, watcher: V2Watcher, guard_id: int) -> None:
         self._keys.forget(watcher)
+        self._open_streams.remove(guard_id)
 
     def show(self, event: V2Event, *, hides_nodes: bool = False) -> HttpResponse:
         """Return the response to a successful request."""

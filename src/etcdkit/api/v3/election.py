@@ -14,13 +14,15 @@ from contextlib import aclosing
 from typing import Final
 
 from etcdkit.api.v3.local import LocalMethods
-from etcdkit.api.v3.queue_calls import local_queue, waiting_queue
+from etcdkit.api.v3.queue_calls import WaiterCalls, local_queue, waiting_queue
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream, unary_that_waits
-from etcdkit.base.errors import UNKNOWN, EtcdError, LeaseNotFound, NoLeader, Stopped
+from etcdkit.base.errors import UNKNOWN, AuthError, EtcdError, LeaseNotFound, NoLeader, Stopped
 from etcdkit.base.tasks import TaskOwner
+from etcdkit.client.core.failure import find_class, status_text
 from etcdkit.client.rpc.queue import Place, Queue
 from etcdkit.client.rpc.request import compare, put_request, txn_request
 from etcdkit.pb import rpc_pb2, v3election_pb2
+from etcdkit.state.auth.open_streams import AccessWithdrawn
 from etcdkit.transport.grpc.call import Call
 
 NOT_LEADER_TEXT: Final = "election: not leader"
@@ -87,18 +89,21 @@ class ElectionApi:
             waiting.abort(NoLeader())
 
     async def _observe(self, waiting: WaitingCall, request: v3election_pb2.LeaderRequest) -> None:
-        """Observe. Errors inside, such as missing permissions, end the stream without a status text, as in etcd."""
-        queue = waiting_queue(self._methods, waiting.call, request.name)
+        """Observe. As in etcd, most errors end the stream without a status, also a permission that it never had."""
+        calls = WaiterCalls(self._methods, waiting.call)
+        queue = Queue(calls, request.name)
         if waiting.call.metadata(b"hasleader") == b"true":
             self._observers[waiting] = None
         try:
             async with aclosing(queue.observe()) as leaders:
                 async for leader in leaders:
                     await waiting.write(_leader_response(leader))
-        except Stopped:
+        except (Stopped, AccessWithdrawn):
             raise
-        except EtcdError:
-            return
+        except EtcdError as error:
+            # Each new leader needs another read and another watch, for which the token may be too old.
+            if calls.was_answered and issubclass(find_class(status_text(error.text)) or EtcdError, AuthError):
+                raise AccessWithdrawn from None
         finally:
             self._observers.pop(waiting, None)
 

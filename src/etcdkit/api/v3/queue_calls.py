@@ -1,7 +1,7 @@
 """The calls of a lock or an election inside the member, made for the client that asked for it.
 
 Their errors keep their text, but the code becomes Unknown, as with etcd, whose services use its own client. A passed
-deadline keeps its code, and a stop remains Unavailable, so that the client calls another member.
+deadline keeps its code. A stop and a withdrawal of access remain Unavailable, so that the client connects again.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from etcdkit.base.errors import DEADLINE_EXCEEDED, UNKNOWN, EtcdError, Stopped, 
 from etcdkit.client.rpc.method import KV_RANGE, WATCH_PATH, Answer, Method
 from etcdkit.client.rpc.queue import Queue
 from etcdkit.pb import rpc_pb2
+from etcdkit.state.auth.open_streams import AccessWithdrawn
 
 
 class QueueCalls:
@@ -39,13 +40,18 @@ class WaiterCalls(QueueCalls):
     A waiter that failed without a quorum could not delete its key, which would take the lock later.
     """
 
+    was_answered = False  # a call has succeeded
+
     async def call(self, target: Method[Answer], request: Message) -> Answer:
         while True:
             try:
-                return await super().call(target, request)
+                answer = await super().call(target, request)
             except EtcdError as error:
                 if target.path != KV_RANGE.path or error.text != Timeout.text:
                     raise
+            else:
+                self.was_answered = True
+                return answer
 
 
 class QueueWatch:
@@ -71,6 +77,8 @@ class QueueWatch:
 def _for_client(error: EtcdError) -> EtcdError:
     if error.code == DEADLINE_EXCEEDED:
         return EtcdError(error.text, DEADLINE_EXCEEDED)
+    if error.text == AccessWithdrawn.text:
+        return AccessWithdrawn()
     return Stopped() if error.text == Stopped.text else EtcdError(error.text, UNKNOWN)
 
 

@@ -8,7 +8,7 @@ Merged they are the response of KV/Range. The next message is built when the cli
 Rules
   * Requests that need the complete range in memory are refused: sort orders other than by key, and revision filters.
   * The header's revision is the one at which the stream began; everything is read at it, despite later writes.
-  * If users or roles change during the stream, it ends with an error.
+  * If the user's access is withdrawn during the stream, it ends with an error.
   * A message is built only when the memory budget has room for it.
   * Clients that require a leader (metadata `hasleader: true`) get an error when it is lost, also during the stream.
 
@@ -75,14 +75,17 @@ class RangeStreamApi:
         if not request.serializable or self._permission.is_pending(call):
             await self._reader.wait_linearizable()
         self._permission.check_range(call, request.key, request.range_end)
-        auth_revision = 0  # of the first message that was built with authentication on
+        guard_id = self._permission.guard(call, lambda: [(request.key, request.range_end)], waiting.abort)
+        try:
+            await self._send_messages(waiting, request)
+        finally:
+            self._permission.release(guard_id)
+
+    async def _send_messages(self, waiting: WaitingCall, request: RangeRequest) -> None:
+        call = waiting.call
         with closing(chunk_steps(self._store, request)) as steps:
             while True:
                 await self._wait_budget(call)
-                if auth_revision:
-                    self._permission.check_unchanged(auth_revision)
-                else:
-                    auth_revision = self._permission.check_range(call, request.key, request.range_end)
                 if not self._queue_next(waiting, steps):
                     return
                 await waiting.wait_room()

@@ -12,7 +12,7 @@ A new watch of a client that is above its limits is tried again later, and the c
 Clients take a cancellation as final, and they open all their watches at once after a restart.
 
 Errors of a single watch are reported in the stream, as in etcd. The call fails at a message that is not a valid
-WatchRequest, and at the loss of the leader if the client requires one.
+WatchRequest, at the loss of the leader if the client requires one, and if the access of any watch is withdrawn.
 
 A client that ends its requests still gets events. Its call ends once nothing more can be sent. etcd keeps such calls,
 but here they would use up the streams of the connection: jetcd leaves one behind for each closed watcher.
@@ -31,9 +31,11 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.watch_call import Scheduler, WatchCall
 from etcdkit.api.v3.watch_grants import WatchGrants
-from etcdkit.base.errors import INTERNAL, NoLeader, RequestTooManyRequests, unexpected
+from etcdkit.base.errors import INTERNAL, EtcdError, NoLeader, RequestTooManyRequests, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
+from etcdkit.state.auth.open_streams import End
+from etcdkit.state.auth.read_access import ListRanges
 from etcdkit.state.watch.response import Item
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.flow.budget import Budget
@@ -53,12 +55,23 @@ class WatchPermission(Protocol):
     def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
         """Return None, or the reason to refuse. Raise RequestTooManyRequests to delay the watch."""
 
+    def guard(self, call: Call, list_ranges: ListRanges, end: End) -> int:
+        """Call `end` when the user may no longer read the ranges. Return the id for `release`."""
+
+    def release(self, guard_id: int) -> None: ...
+
 
 class AllWatchesPermitted:
-    """Allows everything, while authentication is off."""
+    """Allows everything, for ever."""
 
     def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
         return None
+
+    def guard(self, call: Call, list_ranges: ListRanges, end: End) -> int:
+        return 0
+
+    def release(self, guard_id: int) -> None:
+        """Nothing is guarded."""
 
 
 class WatchApi:
@@ -126,6 +139,8 @@ class WatchApi:
                 self._delay(handler, message)
                 return
             if reason is None:
+                if not handler.guard_id:
+                    self._guard(handler)
                 watches.create(stream_id, create)
             else:
                 watches.refuse(stream_id, reason)
@@ -134,6 +149,13 @@ class WatchApi:
         else:
             watches.request_progress(stream_id)
         self.flush()
+
+    def _guard(self, handler: WatchCall) -> None:
+        list_ranges = partial(self._watches.list_ranges, handler.stream_id)
+        handler.guard_id = self._permission.guard(handler.call, list_ranges, partial(self._withdraw, handler))
+
+    def _withdraw(self, handler: WatchCall, error: EtcdError) -> None:
+        self._fail(handler, error.code, error.text)
 
     def _delay(self, handler: WatchCall, message: bytes) -> None:
         handler.delays += 1
@@ -173,6 +195,7 @@ class WatchApi:
     def closed(self, handler: WatchCall) -> None:
         """The call is over: remove its watchers. Also called, without effect, for a call that was ended here."""
         if self._calls.pop(handler.stream_id, None) is not None:
+            self._permission.release(handler.guard_id)
             self._watches.close_stream(handler.stream_id)
             self._grants.on_close(handler.stream_id)
             self._charge_backlog()

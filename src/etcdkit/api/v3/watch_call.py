@@ -45,7 +45,7 @@ class CallOwner(Protocol):
 class WatchCall:
     """One call of Watch: the transport's StreamHandler."""
 
-    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "has_ended", "delays", "_owner")
+    __slots__ = ("call", "stream_id", "requires_leader", "is_full", "has_ended", "delays", "guard_id", "_owner")
 
     def __init__(self, owner: CallOwner, call: Call, stream_id: int, *, requires_leader: bool) -> None:
         self._owner = owner
@@ -55,6 +55,7 @@ class WatchCall:
         self.is_full = False
         self.has_ended = False  # the client sends no more requests
         self.delays = 0  # how often the request that waits for the limits was tried; 0: none waits
+        self.guard_id = 0  # of its permission, from its first watcher on
 
     @property
     def is_paused(self) -> bool:

@@ -14,7 +14,7 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.allowance import get_allowance
-from etcdkit.base.errors import AuthOldRevision, Canceled, EtcdError, InvalidAuthToken, Stopped, Timeout, unexpected
+from etcdkit.base.errors import Canceled, EtcdError, InvalidAuthToken, Stopped, Timeout, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.base.tracebacks import without_frames
@@ -315,12 +315,14 @@ class Reads:
 
     def _finish_large(self, steps: Steps[Answer], read: Read) -> Steps[Answer]:
         """Run the rest of a large read, and log it if all its slices together took too long."""
-        began, auth_info = self._loop.time(), read.auth_info
+        began = self._loop.time()
         try:
             yield  # `_continue` runs it up to here, so that to close it closes `steps`
             result: Result = yield from steps
-            if auth_info is not None and auth_info.revision and auth_info.revision != self._permissions.auth.revision:
-                result = AuthOldRevision()  # its permissions may have changed meanwhile
+            auth = self._permissions.auth
+            if auth.is_enabled:
+                # Raises if authentication was turned on meanwhile, or if any permission has changed.
+                auth.grants_of(read.auth_info or NO_AUTH_INFO)
         except Exception as error:
             result = _to_refusal(error)
         finally:

@@ -14,6 +14,7 @@ Rules
     and the consistent index does not count it: a crash, or a leader's snapshot, may come in between.
   * Their further slices, and compactions, wait while the events of a large revision are encoded. Otherwise watchers
     that are up to date could lose previous values, or be canceled.
+  * Streams that lose their permission end before the next entry is applied.
   * A rebuild applies the entries of days within seconds. So each compaction ends before the next entry, as it did then,
     and logins make no tokens, which would have expired.
 
@@ -49,6 +50,7 @@ from etcdkit.state.request.proposal import Proposal, decode_entry_data
 from etcdkit.state.request.size_estimate import txn_cost
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import read_request
+from etcdkit.state.v2store.user_content import AUTH_NAMESPACE
 from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema import buckets, meta
 
@@ -62,6 +64,17 @@ _KV_KINDS = (
     kinds.COMPACTION,
     kinds.LEASE_GRANT,
     kinds.LEASE_REVOKE,
+)
+
+# These can take access away. A grant can replace a wider permission.
+_WITHDRAWING_KINDS = (
+    kinds.AUTH_ENABLE,
+    kinds.AUTH_USER_DELETE,
+    kinds.AUTH_USER_CHANGE_PASSWORD,
+    kinds.AUTH_USER_REVOKE_ROLE,
+    kinds.AUTH_ROLE_DELETE,
+    kinds.AUTH_ROLE_GRANT_PERMISSION,
+    kinds.AUTH_ROLE_REVOKE_PERMISSION,
 )
 
 
@@ -135,6 +148,7 @@ class Applier:
         self._term = snapshot.term
         self.auth.recover()
         self._refresh_guards()
+        self.auth.open_streams.review()
         self.on_restored()
 
     @property
@@ -185,6 +199,8 @@ class Applier:
             self._v2store.now_ns = self._wall_ns()
             outcome = apply_v2_request(self._v2store, self._membership, proposal.request, mirror=is_new)
             result = V2Answer(self._store.current_revision, outcome)
+            if proposal.request.path.startswith(AUTH_NAMESPACE) and self.applied_method != "QGET":
+                self.auth.open_streams.review()
         elif proposal.kind in kinds.MEMBERSHIP_KINDS:
             apply_membership_request(self._membership, proposal.kind, proposal.request, mirror=is_new)
             result = Answer(self._store.current_revision, b"")
@@ -297,10 +313,15 @@ class Applier:
         if kind == kinds.AUTHENTICATE and index <= self.rebuild_index:
             return Answer(self._store.current_revision, b"")
         if kinds.AUTH_ENABLE <= kind <= kinds.AUTH_ROLE_REVOKE_PERMISSION:
-            body = self.auth.apply(kind, request, auth_info, index)
-            self._refresh_guards()
-            return Answer(self._store.current_revision, body)
+            return self._apply_auth(kind, request, auth_info, index)
         raise InvariantError(f"a request of kind {kind} reached apply, which knows no such kind")
+
+    def _apply_auth(self, kind: int, request: Any, auth_info: AuthInfo, index: int) -> Answer:
+        body = self.auth.apply(kind, request, auth_info, index)
+        self._refresh_guards()
+        if kind in _WITHDRAWING_KINDS:
+            self.auth.open_streams.review()
+        return Answer(self._store.current_revision, body)
 
     def _check_guards(self, kind: int, request: Any) -> None:
         if self._is_corrupt and kind in _KV_KINDS:

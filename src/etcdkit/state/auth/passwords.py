@@ -55,6 +55,10 @@ class CurrentPasswords:
         self._by_user.pop(name, None)
         self._tokens.forget_user(name)
 
+    def find_stamp(self, name: bytes) -> str | None:
+        known = self._by_user.get(name)
+        return None if known is None else known.stamp
+
     def is_current(self, token: bytes, auth_info: AuthInfo) -> bool:
         """Return whether a verified token is known to be issued for its user's current password."""
         known = self._by_user.get(auth_info.username)

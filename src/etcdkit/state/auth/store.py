@@ -41,6 +41,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.pb import auth_pb2, rpc_pb2
 from etcdkit.state.auth.grants import ROOT, Grants
 from etcdkit.state.auth.management import AuthManagement, NoPasswordUser
+from etcdkit.state.auth.open_streams import OpenStreams
 from etcdkit.state.auth.passwords import CurrentPasswords, make_stamp
 from etcdkit.state.auth.records import AuthRecords
 from etcdkit.state.auth.text_fields import check_text_fields
@@ -76,6 +77,7 @@ class AuthStore:
         self.revision = 0  # Invariant: as in the backend.
         self._grants: dict[bytes, Grants] = {}  # by user name
         self._own_auth_info = NO_AUTH_INFO
+        self.open_streams = OpenStreams()
         self.on_switch = on_switch or _do_nothing
         self.recover()
 
@@ -128,9 +130,13 @@ class AuthStore:
             raise UserEmpty
         if auth_info.revision < self.revision:
             raise AuthOldRevision
-        grants = self._grants.get(auth_info.username)
+        return self._grants.get(auth_info.username) or self.get_grants(auth_info.username)
+
+    def get_grants(self, username: bytes) -> Grants:
+        """Return a user's permissions: the same object until they may have changed. Raise PermissionDenied."""
+        grants = self._grants.get(username)
         if grants is None:
-            grants = self._grants[auth_info.username] = self._work_out(auth_info.username)
+            grants = self._grants[username] = self._work_out(username)
         return grants
 
     def _work_out(self, username: bytes) -> Grants:
@@ -174,6 +180,10 @@ class AuthStore:
         if auth_info is None and self._passwords.is_current(token, earlier):
             return self.tokens.carry_over(earlier, self.revision)
         return auth_info
+
+    def find_password_stamp(self, username: bytes) -> str | None:
+        """Return a name for the user's current password, while authentication is on."""
+        return self._passwords.find_stamp(username)
 
     def password_hash(self, username: bytes) -> bytes:
         """Return the bcrypt hash to compare with. Raise AuthNotEnabled, AuthFailed or NoPasswordUser."""

@@ -106,9 +106,13 @@ class WatcherHub:
         """End every watcher."""
         for at_path in list(self._by_path.values()):
             for watcher in list(at_path):
-                watcher.is_over = True
-                self.remove(watcher)
-                self._wake(watcher)
+                self.end(watcher)
+
+    def end(self, watcher: V2Watcher) -> None:
+        """End a watcher after the events that it has."""
+        watcher.is_over = True
+        self.remove(watcher)
+        self._wake(watcher)
 
     @property
     def has_woken(self) -> bool:

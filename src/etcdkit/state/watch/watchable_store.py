@@ -201,6 +201,14 @@ class WatchableStore:
         stream = self._streams[stream_id]
         return not (stream.is_slow or stream.unsynced_count)
 
+    def list_ranges(self, stream_id: int) -> list[tuple[bytes, bytes]]:
+        """Return key and range end of each watcher of the stream, as in its request."""
+        return [
+            (watcher.key, b"\0" if watcher.range_end == OPEN_END else watcher.range_end or b"")
+            for watcher in self._streams[stream_id].watchers.values()
+            if watcher is not None
+        ]
+
     def is_spent(self, stream_id: int) -> bool:
         """Whether the stream has no watcher and no response to come, so that only a request could give it output."""
         stream = self._streams[stream_id]

@@ -194,14 +194,14 @@ def test_permissions(tmp_path: Path) -> None:
                 request = RangeRequest(key=b"a", serializable=serializable)
                 assert await status(b"x.1", request) == (16, "etcdserver: invalid auth token")
 
-            # Permissions that change in the middle end it.
+            # A new password ends it at once, also if its client does not read.
             call = FakeCall(room=1, metadata={b"token": world.tokens["root"]})
-            handler = begin(world.api, call, ALL)
+            begin(world.api, call, ALL)
             await until(lambda: len(call.written) == 1)
             await world.ask("Auth/RoleAdd", pb.AuthRoleAddRequest(name=b"other"), "root")
-            handler.on_drain()
-            await until(lambda: call.status is not None)
-            assert call.status is not None and call.status[1] == "etcdserver: revision of auth store is old"
+            assert call.status is None
+            await world.ask("Auth/UserChangePassword", pb.AuthUserChangePasswordRequest(name=b"root"), "root")
+            assert call.status == (14, "etcdserver: access was withdrawn")
 
     run(scenario())
 

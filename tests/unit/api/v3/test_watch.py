@@ -68,6 +68,12 @@ class NoSecrets:
             return "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
         return None
 
+    def guard(self, call, list_ranges, end):
+        return 0
+
+    def release(self, guard_id):
+        pass
+
 
 class Server:
     """Store, watchable store and API of one member."""

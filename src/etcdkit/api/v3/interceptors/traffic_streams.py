@@ -11,6 +11,8 @@ from etcdkit.api.v3.interceptors.traffic_fields import MethodFacts
 from etcdkit.base.errors import EtcdError, RequestTooManyRequests
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_table import RPC_BY_NAME
+from etcdkit.state.auth.open_streams import End
+from etcdkit.state.auth.read_access import ListRanges
 from etcdkit.transport.grpc.call import Call
 
 
@@ -39,6 +41,12 @@ class ObservedPermission:
             return show_reason(error)
         observed.note_end(0, "")
         return None
+
+    def guard(self, call: Call, list_ranges: ListRanges, end: End) -> int:
+        return self._permission.guard(call, list_ranges, end)
+
+    def release(self, guard_id: int) -> None:
+        self._permission.release(guard_id)
 
     def check_renew(self, call: Call, lease_id: int) -> None:
         weight = self._traffic.sampler.take_weight()
