@@ -11,7 +11,7 @@ import pytest
 
 from tests.clients.installed import UNIT, loopback, read_unit, read_variables, started
 from tests.clients.machine import NAMESPACE, as_a_user
-from tests.harness import clean_environment
+from tests.harness import clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY, reference_binary
 
@@ -67,10 +67,33 @@ def test_what_the_unit_starts_tells_when_it_serves(tmp_path: Path) -> None:
 def test_the_unit_does_not_start_empty_beside_older_data(tmp_path, members, config_file, found):
     for folder in members:
         (tmp_path / folder / "member/wal").mkdir(parents=True)
-    check = read_unit()["ExecStartPre"].removeprefix("+").replace("$$", "$").replace("/var/lib", str(tmp_path))
-    environment = clean_environment({"ETCD_DATA_DIR": f"{tmp_path}/etcd/default.etcd", "ETCD_CONFIG_FILE": config_file})
 
-    done = subprocess.run(shlex.split(check), env=environment, capture_output=True, text=True, check=False)
+    done = check_before_start(tmp_path, config_file)
 
     assert done.returncode == (1 if found else 0)
     assert not found or f"found {tmp_path}/{found}. " in done.stdout
+
+
+def test_the_unit_takes_over_no_data_that_a_purge_would_delete(tmp_path):
+    script, data_dir = tmp_path / "dpkg/info/etcd-server.postrm", tmp_path / "etcd/default.etcd"
+    script.parent.mkdir(parents=True)
+    purge = f"rm -rf {tmp_path}/etcd || true"
+    start_etcd(tmp_path, binary=reference_binary("etcd"), data_dir=data_dir).stop()
+
+    script.write_text(purge)
+    refused = check_before_start(tmp_path)
+    assert refused.returncode == 1 and f"rm {script}" in refused.stdout
+
+    script.unlink()
+    assert check_before_start(tmp_path).returncode == 0
+
+    # A package that is installed later stops no member that has served.
+    start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=data_dir).stop()
+    script.write_text(purge)
+    assert check_before_start(tmp_path).returncode == 0
+
+
+def check_before_start(var_lib, config_file=""):
+    check = read_unit()["ExecStartPre"].removeprefix("+").replace("$$", "$").replace("/var/lib", str(var_lib))
+    environment = clean_environment({"ETCD_DATA_DIR": f"{var_lib}/etcd/default.etcd", "ETCD_CONFIG_FILE": config_file})
+    return subprocess.run(shlex.split(check), env=environment, capture_output=True, text=True, check=False)

@@ -21,7 +21,7 @@ UPGRADE, ROLL_BACK = shell_blocks(PAGE, "Upgrade")
 (INSTALL_BACKUPS,) = shell_blocks(PAGE, "Backups")
 (RESTORE,) = shell_blocks(PAGE, "Restore")
 (CHANGE_MOUNT_POINT,) = shell_blocks(PAGE, "From an older unit")
-(COPY_SETTINGS,) = shell_blocks(PAGE, "From a package")
+COPY_SETTINGS, REMOVE_PACKAGE = shell_blocks(PAGE, "From a package")
 RELEASED_UNIT = Path(__file__).with_name("etcd-0.3.0.service")
 
 # One certificate is the CA, the member and the user root. Each service has its own copy of the key.
@@ -208,7 +208,7 @@ def test_migration_from_the_package_of_debian(guest):
     guest.run("systemctl stop etcd\n" + INSTALL_UNIT)
     expect_refusal(guest, "/var/lib/etcd/default/member")
 
-    guest.run(COPY_SETTINGS + "systemctl enable --now etcd")
+    guest.run(COPY_SETTINGS + REMOVE_PACKAGE + INSTALL_UNIT + "systemctl enable --now etcd")
     assert "/opt/etcdkit/bin/etcd" in guest.run("systemctl show --property=ExecStart etcd")
     assert ctl(guest, "get key") == "key\npackaged"
     assert ctl(guest, "member list") == members
