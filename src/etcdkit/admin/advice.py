@@ -15,8 +15,6 @@ from etcdkit.base.key_text import safe_text
 if TYPE_CHECKING:
     from etcdkit.server.repair.rescue import Rescued
 
-# Ends the warning that a member has keys of the v2 API.
-HOW_TO_SAVE: Final = "no snapshot has them. To save them: ETCDCTL_API=2 etcdctl backup"
 UNAPPLIED: Final = (
     "The log has later requests. --apply-uncertain applies them, too, but may carry out some that had been refused."
 )

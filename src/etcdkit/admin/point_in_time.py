@@ -42,6 +42,7 @@ from etcdkit.admin.errors import AdminError, InvalidSetting, file_errors
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
+from etcdkit.storage.bolt.v2_trailer import append_trailer, has_trailer, read_trailer
 
 STILL_RUNNING: Final = "An archiver that still runs saves what it has seen since when it is stopped"
 
@@ -220,6 +221,8 @@ def check_chain(chain: Sequence[Archive], log: AdminLog) -> None:
             verify_archive(archive.path)
         except ArchiveDamaged as error:
             raise ArchiveDamaged(f"{archive.path} is corrupt: {error}") from None
+    if has_trailer(chain[0].path):
+        log.info(f"The v2 keys are those of {format_time(chain[0].time_ms)}")
     if len(chain) == 1:
         return
     read_state(chain)
@@ -256,5 +259,6 @@ def build_snapshot(chain: Sequence[Archive], revision: int, target: Path, log: A
             f"the archives lack the TTL of {len(guessed)} leases at this revision, such as {guessed[0]:x}: "
             f"they get the longest one that their id had, or else {ENDED_LEASE_SECONDS} s"
         )
+    append_trailer(target, read_trailer(chain[0].path))
     append_digest(target)
     return target

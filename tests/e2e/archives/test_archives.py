@@ -7,7 +7,6 @@ import shutil
 import signal
 import tarfile
 import time
-import urllib.request
 from pathlib import Path
 
 import pytest
@@ -303,18 +302,6 @@ def test_a_collector_can_read_the_metrics_and_nothing_else(server, tmp_path):
     assert "a collector that runs as another user cannot read" in save(server, folder, "--keep=1")
     save(server, tmp_path / "private", f"--metrics-file={tmp_path}/x.prom")
     assert folder.stat().st_mode & 0o077 == (tmp_path / "private").stat().st_mode & 0o077 == 0
-
-
-def test_v2_keys_cause_a_warning(server, tmp_path, capfd):
-    assert "v2" not in save(server, tmp_path / "file").replace(str(tmp_path), "")
-    request = urllib.request.Request(f"http://{server.endpoint}/v2/keys/name", b"value=x", method="PUT")
-    urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).close()
-
-    assert "has keys of the v2 API; no snapshot has them" in save(server, tmp_path / "file")
-    assert "has keys of the v2 API; no snapshot has them" in save(server, tmp_path / "folder", "--keep=1")
-    server.kill()
-    run(["snapshot", "save", f"--data-dir={tmp_path}/etcd.etcd", str(tmp_path / "offline")])
-    assert "has keys of the v2 API; no snapshot has them" in capfd.readouterr().err
 
 
 def test_it_works_with_tls_and_a_password(tmp_path):

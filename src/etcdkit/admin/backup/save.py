@@ -22,7 +22,7 @@ from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.backup.folder import FOLDER_MODE, LISTED_FOLDER_MODE, BackupFolder
 from etcdkit.admin.backup.incremental import IncrementalSaver
 from etcdkit.admin.backup.metrics import format_metrics, publish_metrics
-from etcdkit.admin.backup.saver import AFTER_SAVE, METRICS_NAME, RETRY_SECONDS, BackupSettings, Saver
+from etcdkit.admin.backup.saver import AFTER_SAVE, METRICS_NAME, RETRY_SECONDS, V2_KEYS, BackupSettings, Saver
 from etcdkit.admin.errors import AdminError, FileError
 
 if TYPE_CHECKING:
@@ -60,6 +60,8 @@ def save_archives(
         saver.finish(wait=True)
         if AFTER_SAVE in saver.failed:
             raise AdminError("--after-save has failed: some archives still wait for it")
+        if V2_KEYS in saver.failed:
+            raise AdminError("the last archive lacks the cluster's v2 keys; --allow-missing-v2 accepts that")
         return saver.folder.archives()
     finally:
         if incremental.abandoned is None:

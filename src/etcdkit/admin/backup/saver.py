@@ -28,9 +28,10 @@ from etcdkit.admin.backup.download import download
 from etcdkit.admin.backup.folder import BackupFolder, reported
 from etcdkit.admin.backup.metrics import format_metrics, publish_metrics, read_count
 from etcdkit.admin.backup.retention import Retention
-from etcdkit.admin.backup.v2_keys import warn_of_v2_keys
+from etcdkit.admin.backup.v2_keys import describe_missing_v2_keys
 from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, reason_of
 from etcdkit.base.errors import EtcdError
+from etcdkit.storage.bolt.v2_trailer import has_trailer
 
 METRICS_NAME: Final = "etcd_backup.prom"
 FULL_PART: Final = "full"
@@ -42,6 +43,7 @@ RETRY_SECONDS: Final = 60.0
 LOOK_SECONDS: Final = 0.2
 # What can fail. A full archive beside the incremental ones counts for itself: they must not hide its failure.
 ARCHIVE, FULL_BESIDE, AFTER_SAVE = "archive", "full archive beside", "after-save"
+V2_KEYS: Final = "v2 keys"  # The last archive lacks them.
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -55,6 +57,7 @@ class BackupSettings:
     after_save: str = ""
     metrics_file: str = ""
     allow_offline_stop: bool = False
+    allow_missing_v2: bool = False
 
     @naming_arguments()
     def __post_init__(self) -> None:
@@ -213,9 +216,20 @@ class Saver:
             except (EtcdError, AdminError) as error:
                 failures.append((endpoint, error))
             else:
-                warn_of_v2_keys(access, self.log, endpoint)
+                with reported(part):
+                    self.check_v2_keys(part, endpoint, "its snapshot")
                 return
         raise combine_failures(failures)
+
+    def check_v2_keys(self, part: Path, endpoint: str, backup: str) -> None:
+        """Note a failure if the member has v2 keys, and the archive does not. Raise OSError."""
+        is_fine = self.settings.allow_missing_v2 or has_trailer(part)
+        missing = None if is_fine else describe_missing_v2_keys(self.access, endpoint, backup)
+        if missing is None:
+            self.failed.discard(V2_KEYS)
+        elif V2_KEYS not in self.failed:
+            self.failed.add(V2_KEYS)
+            self.log.error(missing)
 
     @contextmanager
     def noting_failure(self, work: str) -> Iterator[None]:

@@ -42,6 +42,9 @@ BACKUP_FLAGS: Final = (
         "allow-offline-stop", BOOL, "false", "with --incremental and --every: only warn if no member answers at SIGTERM"
     ),
 )
+ALLOW_MISSING_V2: Final = CommandFlag(
+    "allow-missing-v2", BOOL, "false", "succeed although the cluster has v2 keys that this backup cannot have"
+)
 
 SAVE_DETAILS: Final = """With --every, --keep or --incremental the argument is a directory. Each archive is read
 back and checked before it gets its name, and old ones are removed only after that. If the cluster was restored or
@@ -57,7 +60,7 @@ SNAPSHOT: Final = Command(
             "<filename>",
             "Stores a member's database in a file",
             details=SAVE_DETAILS,
-            flags=BACKUP_FLAGS,
+            flags=(*BACKUP_FLAGS, ALLOW_MISSING_V2),
             module="snapshot",
             function="run_save",
         ),

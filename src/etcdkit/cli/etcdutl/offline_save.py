@@ -7,14 +7,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdkit.admin.advice import HOW_TO_SAVE, check_nothing_missing, report_of
+from etcdkit.admin.advice import check_nothing_missing, report_of
 from etcdkit.admin.archive.folder import append_digest
 from etcdkit.base.files import sync_name
 from etcdkit.cli.common.output import print_error
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import rescue
-from etcdkit.state.v2store.user_content import has_keys
+from etcdkit.state.v2store.user_content import encode_backup
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
+from etcdkit.storage.bolt.v2_trailer import append_trailer
 
 
 def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False, accept_loss: bool = False) -> None:
@@ -26,8 +27,7 @@ def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False, acce
             print_error(report_of(rescued))
             check_nothing_missing(rescued.missing, accept_loss=accept_loss)
             rewrite_bolt(rescued.database, part, {})
-            if has_keys(rescued.v2store):
-                print_error(f"Warning: this member has keys of the v2 API; {HOW_TO_SAVE}\n")
+            append_trailer(part, encode_backup(rescued.v2store))
         append_digest(part)
         part.rename(target)
         sync_name(target)

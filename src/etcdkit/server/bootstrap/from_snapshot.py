@@ -1,7 +1,7 @@
 """Restores a snapshot: creates the data directory of a member of a new cluster.
 
     snapshot      -> member/snap/db     its keys, leases, users; the new members; a new applied index and term
-    members       -> member/snap/*.snap the v2 store with the members
+    members       -> member/snap/*.snap the v2 store with the members, and the v2 keys of the snapshot
                   -> member/wal         the ids, one ConfChangeAddNode per member, all committed in term 1
 
 Each member of the new cluster restores the same snapshot with the same member list, under its own name. Only
@@ -46,6 +46,7 @@ from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
+from etcdkit.storage.bolt.v2_trailer import read_trailer
 from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files
@@ -100,9 +101,12 @@ def restore(
             else:
                 source = reader = open_file(snapshot)
                 stack.callback(reader.close)
+                if v2_json := read_trailer(snapshot):
+                    v2store.recovery(v2_json)
             if bump_revision:
                 latest = find_newest_revision(source)
                 source = RaisedSource(source, raise_revision(latest, bump_revision))
+                v2store.skip_indexes(bump_revision)
                 on_bump(latest, latest + bump_revision)
             for key in v2store.list_children(CLUSTER_NAMESPACE):
                 v2store.delete(key, recursive=True)

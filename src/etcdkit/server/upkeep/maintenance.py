@@ -12,7 +12,6 @@ import asyncio
 import logging
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator
 from contextlib import aclosing, asynccontextmanager, closing
-from typing import Final
 
 from etcdkit.base.errors import ABORTED, Corrupt, EtcdError, NoLeader
 from etcdkit.base.log import Duration, log_info, log_warn
@@ -23,21 +22,16 @@ from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.requests.recheck import Recheck, always_permitted
 from etcdkit.server.snapshot.backend_jobs import wait_job
-from etcdkit.server.snapshot.export_stream import ExportStream
+from etcdkit.server.snapshot.client_snapshot import ClientSnapshot
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.alarm import AlarmStore, name_alarm
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.store import Store
+from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.maintenance_rules import Task
-
-# Upstream's snapshotSendBufferSize.
-SNAPSHOT_BLOB_BYTES: Final = 32 * 1024
-SHA256_BYTES: Final = 32
-# So much is passed on in one turn.
-TURN_BYTES: Final = 32 * SNAPSHOT_BLOB_BYTES
 
 
 class Maintenance:
@@ -51,6 +45,7 @@ class Maintenance:
         get_term: Callable[[], int],
         member_id: int,
         store: Store,
+        v2store: V2Store,
         backend: ServerBackend,
         schedule: TaskSchedule,
         alarms: AlarmStore,
@@ -64,6 +59,7 @@ class Maintenance:
         self._get_term = get_term
         self._member_id = member_id
         self._store = store
+        self._v2store = v2store
         self._backend = backend
         self._alarms = alarms
         self._membership = membership
@@ -175,7 +171,7 @@ class Maintenance:
         )
 
     async def snapshot(self) -> AsyncIterator[rpc_pb2.SnapshotResponse]:
-        """Yield the store as a bbolt file in blobs, and its SHA-256 last; the caller adds the headers.
+        """Yield a snapshot file in blobs, and its SHA-256 last; the caller adds the headers.
 
         The file's size is known before the first blob, so `remaining_bytes` is always right.
         """
@@ -204,7 +200,7 @@ class Maintenance:
         """Pass on what a child process writes. A file in between would delay the syncs of the log."""
         started = self._loop.time()
         version = self._membership.storage_version
-        with closing(ExportStream(self._backend)) as export:
+        with closing(ClientSnapshot(self._backend, self._v2store)) as export:
             await export.wait_begun()
             log_info(
                 self._log,
@@ -213,13 +209,11 @@ class Maintenance:
                 storage_version=version,
             )
             remaining = export.size
-            while remaining:
-                blob = await export.read(min(remaining, SNAPSHOT_BLOB_BYTES))
-                remaining -= len(blob)
-                yield rpc_pb2.SnapshotResponse(remaining_bytes=remaining, blob=blob, version=version)
-                if (export.size - remaining) % TURN_BYTES == 0:
-                    await wait_for_turn("snapshots")
-            sha256 = await export.read(SHA256_BYTES)
+            async with aclosing(export.read_blobs()) as blobs:
+                async for blob in blobs:
+                    remaining -= len(blob)
+                    yield rpc_pb2.SnapshotResponse(remaining_bytes=remaining, blob=blob, version=version)
+            sha256 = await export.read_digest()
             yield rpc_pb2.SnapshotResponse(remaining_bytes=0, blob=sha256, version=version)
         took = self._loop.time() - started
         self._metrics.backend_snapshot_duration_seconds.observe(took)

@@ -81,6 +81,7 @@ class Upkeep:
             get_term=lambda: state.applier.term,
             member_id=member_id,
             store=state.store,
+            v2store=state.v2store,
             backend=backend,
             schedule=schedule,
             alarms=state.alarms,

@@ -292,13 +292,11 @@ class V2Store:
         moment = self.begin_save()
         return moment.data() if moment.step() else moment
 
-    def begin_save(self) -> Moment:
+    def begin_save(self, *, has_history: bool = True) -> Moment:
         """Return a Moment that encodes the current state in steps."""
-        history, stats, is_forgotten = (
-            self.history.copy(),
-            replace(self.stats),
-            self.has_had_keys and not self._shows_keys(),
-        )
+        history = self.history.copy() if has_history else EventHistory()
+        is_forgotten = self.has_had_keys and not (has_history and self._shows_keys())
+        stats = replace(self.stats)
         moment = Moment(StoreState(self.root, history, self.current_index, stats, is_forgotten, self.newer_ids))
         self._moments.append(weakref.ref(moment, self._moments.remove))
         return moment
@@ -318,6 +316,12 @@ class V2Store:
         for node in state.root.walk():
             self._watch_expiration(node)
             self.size_bytes += node.size() if node.path not in self._read_only else 0
+
+    def skip_indexes(self, count: int) -> None:
+        """Raise the index at a restore, if clients may know later ones. A wait for a skipped index then fails."""
+        if self.has_had_keys:
+            self.current_index += count
+            self.history = EventHistory()
 
     def check_invariants(self) -> None:
         for node in self.root.walk():

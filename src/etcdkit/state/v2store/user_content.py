@@ -1,4 +1,4 @@
-"""Finds and removes user content in the v2 store: keys of v2 clients, users and roles of the v2 API.
+"""Finds, saves and removes user content in the v2 store: keys of v2 clients, users and roles of the v2 API.
 
 etcd 3.6 refuses to start with such content. Empty directories do not count.
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.state.v2store.moment import Moment
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE, KEYS_NAMESPACE, V2Store
 
 # What remains of users and roles that were all removed: /2/users, /2/roles, /2/enabled.
@@ -26,6 +27,21 @@ def has_keys(store: V2Store) -> bool:
 def has_user_content(store: V2Store) -> bool:
     """Return whether a later etcd would refuse the store."""
     return bool(_list_user_content(store))
+
+
+def begin_backup(store: V2Store) -> Moment | None:
+    """Begin to encode the store for a backup; None if clients have never used it. The last events are left out."""
+    return store.begin_save(has_history=False) if store.has_had_keys or has_user_content(store) else None
+
+
+def encode_backup(store: V2Store) -> bytes:
+    """As `begin_backup`, at once. Return nothing if clients have never used the store."""
+    moment = begin_backup(store)
+    if moment is None:
+        return b""
+    while not moment.step():
+        pass
+    return moment.data()
 
 
 def remove_user_content(store: V2Store) -> None:

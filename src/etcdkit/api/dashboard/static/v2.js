@@ -1,4 +1,4 @@
-// The dashboard and snapshots have only v3 keys. A view that could mislead a user of the v2 API says so.
+// The dashboard and upstream's snapshots have only v3 keys. A view that could mislead a user of the v2 API says so.
 
 import { ask } from "./api.js";
 import { el } from "./dom.js";

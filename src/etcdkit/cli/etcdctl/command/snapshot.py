@@ -11,15 +11,17 @@ from __future__ import annotations
 import os
 import signal
 import sys
+from pathlib import Path
 from typing import Final
 
 from etcdkit.admin.backup.download import download
 from etcdkit.admin.errors import reason_of
 from etcdkit.base.files import sync_name
 from etcdkit.cli.common.admin_log import PrintedLog
-from etcdkit.cli.common.exits import BAD_ARGS, INTERRUPTED, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table_maintenance import BACKUP_FLAGS
+from etcdkit.storage.bolt.v2_trailer import has_trailer
 
 PART_SUFFIX: Final = ".part"
 
@@ -53,9 +55,11 @@ def run_save(session: Session) -> None:
     print(f"Snapshot saved at {path}")
     if version and session.behavior.prints_storage_details:
         print(f"Server version {version}")
-    from etcdkit.admin.backup.v2_keys import warn_of_v2_keys
+    if not (session.flags.boolean("allow-missing-v2") or has_trailer(Path(path))):
+        from etcdkit.admin.backup.v2_keys import describe_missing_v2_keys
 
-    warn_of_v2_keys(session, log, endpoints[0])
+        if missing := describe_missing_v2_keys(session, endpoints[0], "its snapshot"):
+            raise Exit(ERROR, missing)
 
 
 def _save_into_folder(session: Session) -> None:

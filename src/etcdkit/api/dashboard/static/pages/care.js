@@ -12,7 +12,7 @@ const KEPT_REVISIONS = 1000;
 export function show(page) {
   const content = el("div", {}, el("p", { class: "soft" }, "Asking all members …"));
   page.append(el("h1", {}, "Maintenance"), content);
-  const v2 = v2Banner("The snapshot omits them. To back them up, use", "ETCDCTL_API=2 etcdctl backup");
+  const v2 = v2Banner("An upstream member's snapshot omits them. On such a member, use", "ETCDCTL_API=2 etcdctl backup");
   let shown = "";
   return observe((state, error) => {
     if (!state || error) return;

@@ -1,0 +1,71 @@
+"""Reads a snapshot for a client: the store as a bbolt file, the v2 store of the same entry, and their SHA-256."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import AsyncGenerator
+from typing import Final
+
+from etcdkit.base.file_digest import DIGEST_BYTES
+from etcdkit.base.tasks import wait_for_turn
+from etcdkit.server.snapshot.export_stream import ExportStream
+from etcdkit.state.v2store import Moment, V2Store
+from etcdkit.state.v2store.user_content import begin_backup
+from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.storage.bolt.v2_trailer import encode_trailer
+
+# Upstream's snapshotSendBufferSize.
+SNAPSHOT_BLOB_BYTES: Final = 32 * 1024
+# So much is passed on in one turn.
+TURN_BYTES: Final = 32 * SNAPSHOT_BLOB_BYTES
+
+
+class ClientSnapshot:
+    """Call `wait_begun` first, then `read_blobs` and `read_digest`, and `close` in any case."""
+
+    def __init__(self, backend: ServerBackend, v2store: V2Store) -> None:
+        """Raise OSError."""
+        self._v2store = v2store
+        self._moment: Moment | None = None
+        self._trailer = b""
+        self._sha256 = hashlib.sha256()  # only of a file with a trailer: the export's process hashes all others
+        self._export = ExportStream(backend, self._take_moment)
+
+    def _take_moment(self) -> None:
+        self._moment = begin_backup(self._v2store)
+
+    @property
+    def size(self) -> int:
+        """Bytes of the file, without its SHA-256."""
+        return self._export.size + len(self._trailer)
+
+    async def wait_begun(self) -> None:
+        """Wait until `size` is known. Raise JobError."""
+        await self._export.wait_begun()
+        if self._moment is not None:
+            while not self._moment.step():
+                await wait_for_turn("snapshots")
+            self._trailer, self._moment = encode_trailer(self._moment.data()), None
+
+    async def read_blobs(self) -> AsyncGenerator[bytes, None]:
+        """Yield `size` bytes. Raise OSError."""
+        for start in range(0, self.size, SNAPSHOT_BLOB_BYTES):
+            if start and start % TURN_BYTES == 0:
+                await wait_for_turn("snapshots")
+            blob = await self._read(start, min(start + SNAPSHOT_BLOB_BYTES, self.size))
+            if self._trailer:
+                self._sha256.update(blob)
+            yield blob
+
+    async def _read(self, start: int, stop: int) -> bytes:
+        end = self._export.size
+        pages = await self._export.read(max(min(stop, end) - start, 0))
+        return pages + self._trailer[max(start - end, 0) : max(stop - end, 0)]
+
+    async def read_digest(self) -> bytes:
+        """Raise OSError if the export has not ended well."""
+        of_pages = await self._export.read(DIGEST_BYTES)
+        return self._sha256.digest() if self._trailer else of_pages
+
+    def close(self) -> None:
+        self._export.close()

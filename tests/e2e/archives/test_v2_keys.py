@@ -1,0 +1,149 @@
+"""A snapshot has the v2 keys and users. A backup that cannot have them says so."""
+
+import json
+import subprocess
+import urllib.error
+import urllib.request
+from base64 import b64encode
+
+import pytest
+
+from etcdkit.admin.archive.folder import list_archives
+from etcdkit.admin.backup.saver import METRICS_NAME
+from tests.clients.machine import go_etcd
+from tests.e2e.archives.archiver import Archiver
+from tests.harness import clean_environment, start_etcd
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.patient_client import patient_client
+from tests.reference import reference_binary
+
+LARGE = "x" * 100_000  # several blobs of the download
+
+
+def ask(member, verb, path, body=None, *, user=""):
+    headers = {"Authorization": "Basic " + b64encode(user.encode()).decode()} if user else {}
+    request = urllib.request.Request(f"{member.client_url}/v2/{path}", body and body.encode(), headers, method=verb)
+    try:
+        with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as response:
+            return response.status, json.loads(response.read() or "{}")
+    except urllib.error.HTTPError as error:
+        return error.code, json.load(error)
+
+
+def run(program, *words):
+    command = [program, *map(str, words)]
+    return subprocess.run(command, capture_output=True, text=True, env=clean_environment(), timeout=PATIENCE_SECONDS)
+
+
+def save(member, *words):
+    return run(ours_binary("etcdctl"), f"--endpoints={member.endpoint}", "snapshot", "save", *words)
+
+
+def restored(folder, source, *words, etcdutl=None, etcd=None):
+    done = run(etcdutl or ours_binary("etcdutl"), "snapshot", "restore", source, f"--data-dir={folder}/new", *words)
+    assert done.returncode == 0, done.stderr
+    return start_etcd(folder, name="restored", binary=etcd or ours_binary("etcd"), data_dir=folder / "new")
+
+
+def fill(member):
+    with patient_client([member.endpoint]) as client:
+        client.kv.put(b"v3", b"kept")
+    assert ask(member, "PUT", "keys/net/config", f"value={LARGE}&ttl=5000")[0] == 201
+    assert ask(member, "PUT", "keys/_hidden", "value=1")[0] == 201
+    return ask(member, "GET", "keys/net/config")[1]["node"]
+
+
+def read_v3(member):
+    with patient_client([member.endpoint]) as client:
+        return client.kv.get(b"v3").kvs[0].value
+
+
+@pytest.fixture
+def member(tmp_path):
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--bcrypt-cost=4"]) as member:
+        yield member
+
+
+@pytest.mark.parametrize("way", ["file", "folder", "stopped member"])
+def test_keys_and_users_come_back(member, tmp_path, way):
+    node, backup = fill(member), tmp_path / "backup"
+    assert ask(member, "PUT", "auth/users/root", '{"user": "root", "password": "pw"}')[0] == 201
+    assert ask(member, "PUT", "auth/enable")[0] == 200
+    if way == "stopped member":
+        member.kill()
+        done = run(ours_binary("etcdutl"), "snapshot", "save", f"--data-dir={tmp_path}/default.etcd", backup)
+    else:
+        done = save(member, backup, *(["--keep=1"] if way == "folder" else []))
+    assert done.returncode == 0, done.stderr
+
+    with restored(tmp_path, backup, *(["--revision=0"] if way == "folder" else [])) as new:
+        found = ask(new, "GET", "keys/net/config", user="root:pw")[1]["node"]
+        assert {**found, "ttl": 0} == {**node, "ttl": 0}
+        assert ask(new, "GET", "keys/_hidden", user="root:pw")[0] == 200
+        assert ask(new, "GET", "auth/users", user="root:wrong")[0] == 401
+        assert read_v3(new) == b"kept"
+
+
+def test_the_v2_index_does_not_go_back(member, tmp_path):
+    fill(member)
+    assert save(member, tmp_path / "backup").returncode == 0
+    seen = [ask(member, "PUT", "keys/token", "value=1")[1]["node"]["modifiedIndex"] for _ in range(20)][-1]
+
+    with restored(tmp_path, tmp_path / "backup") as new:
+        assert ask(new, "PUT", "keys/token", "value=2")[1]["node"]["modifiedIndex"] > seen
+        assert ask(new, "GET", f"keys/token?wait=true&waitIndex={seen + 1}")[1]["errorCode"] == 401  # outdated
+
+
+@pytest.mark.parametrize("version", ["3.5.36", "3.7.4"])
+def test_upstream_restores_such_a_file_and_keeps_no_outdated_keys(member, tmp_path, version):
+    fill(member)
+    assert save(member, tmp_path / "backup").returncode == 0
+
+    go = go_etcd(version)
+    with restored(tmp_path, tmp_path / "backup", etcdutl=go / "etcdutl", etcd=go / "etcd") as theirs:
+        assert read_v3(theirs) == b"kept"
+        assert save(theirs, tmp_path / "later").returncode == 0
+    assert LARGE.encode() in (tmp_path / "backup").read_bytes()
+    assert LARGE.encode() not in (tmp_path / "later").read_bytes()
+
+
+def test_a_backup_of_an_upstream_member_is_saved_and_fails(tmp_path):
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=["--enable-v2"]) as theirs:
+        assert save(theirs, tmp_path / "file").returncode == 0
+        fill(theirs)
+
+        for words in ([tmp_path / "file"], [tmp_path / "folder", "--keep=3"]):
+            refused = save(theirs, *words)
+            assert refused.returncode == 1 and "has keys of the v2 API" in refused.stderr
+            assert save(theirs, *words, "--allow-missing-v2").returncode == 0
+        assert len(list_archives(tmp_path / "folder")) == 2
+
+        assert ask(theirs, "PUT", "auth/users/root", '{"user": "root", "password": "pw"}')[0] == 201
+        assert ask(theirs, "PUT", "auth/roles/guest", '{"role": "guest"}')[0] == 201
+        assert ask(theirs, "PUT", "auth/enable")[0] == 200
+        assert ask(theirs, "GET", "keys/")[0] == 401
+        assert save(theirs, tmp_path / "file").returncode == 0
+
+
+def test_the_archiver_goes_on_and_shows_the_failure_while_there_are_v2_keys(member, tmp_path):
+    folder = tmp_path / "folder"
+
+    def wait_for_metric(value):
+        line = f"etcd_backup_last_attempt_successful {value}\n"
+        wait_until(lambda: line in (folder / METRICS_NAME).read_text(), line, ignoring=FileNotFoundError)
+
+    archiver = Archiver(member.endpoint, folder, ["--incremental", "--every=200ms"])
+    try:
+        wait_for_metric(1)
+        ask(member, "PUT", "keys/name", "value=1")
+        wait_for_metric(0)
+        count = len(list_archives(folder))
+        wait_until(lambda: len(list_archives(folder)) > count + 1)
+        assert archiver.printed.count("has keys of the v2 API") == 1
+
+        ask(member, "DELETE", "keys/name")
+        wait_for_metric(1)
+    finally:
+        archiver.process.kill()
+        archiver.process.join()
