@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import codecs
 import logging
 from contextlib import suppress
 from typing import Final
@@ -71,6 +72,8 @@ def _check_password(password: bytes) -> None:
         raise ValueError("its first line is empty")
     if len(password) > PASSWORD_BYTES_MAX:
         raise ValueError(f"the password is longer than {PASSWORD_BYTES_MAX} bytes")
+    if password.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):  # without a zero byte, it was not decoded
+        raise ValueError("it seems to be in UTF-16; save it as UTF-8")
     if b"\0" in password or b"\r" in password:
         raise ValueError("the password has a zero byte or a carriage return")
 

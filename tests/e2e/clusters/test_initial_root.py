@@ -5,6 +5,7 @@ from __future__ import annotations
 import http.client
 import itertools
 import random
+import shutil
 import subprocess
 import threading
 import time
@@ -278,7 +279,12 @@ def test_a_restored_cluster_is_not_changed(tmp_path, has_flag, commands, stays_o
 
 @pytest.mark.parametrize(
     ("content", "fault"),
-    [(b"\r\nsecret\n", "its first line is empty"), ("é".encode() * 37, "longer than 72 bytes"), (None, "No such file")],
+    [
+        (b"\r\nsecret\n", "its first line is empty"),
+        ("é".encode() * 37, "longer than 72 bytes"),
+        (None, "No such file"),
+        ("слон".encode("utf-16"), "UTF-16"),
+    ],
 )
 def test_a_bad_password_stops_a_new_member_before_it_writes(tmp_path, content, fault):
     if content is not None:
@@ -343,3 +349,17 @@ def test_a_password_that_is_lost_before_it_was_set_stops_the_member(tmp_path):
         assert member.running.process.wait(PATIENCE_SECONDS) == 1
         assert not member.count("ready to serve client requests")
         other.kill()
+
+
+def test_auto_join_replaces_a_lost_disk_with_the_initial_password(tmp_path):
+    with plan_cluster(tmp_path, *[(OURS, ["--auto-join", *flags_for(tmp_path, "secret")])] * 3) as cluster:
+        for member in cluster.members:
+            member.start(wait=False)
+        cluster.wait_until_healthy()
+        lost = cluster.members[2]
+        lost.kill()
+        shutil.rmtree(lost.data_dir)
+
+        lost.start()
+
+        assert read_as_root(lost, "secret") == []

@@ -40,4 +40,6 @@ def _etcdctl(config: Config, endpoint: str) -> list[str]:
         words.append("--cacert=FILE" if config.cert_file else "--insecure-skip-tls-verify")  # else --auto-tls
         if config.client_cert_auth or config.trusted_ca_file:
             words += ["--cert=FILE", "--key=FILE"]
+    if config.initial_root_password_file:
+        words.append("--user=root")
     return words

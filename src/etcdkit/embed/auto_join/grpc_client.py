@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import logging
 from collections.abc import AsyncIterator, Iterable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from typing import Final
 
-from etcdkit.base.errors import EtcdError, UserEmpty
+from etcdkit.base.errors import AuthError, AuthFailed, EtcdError, UserEmpty, UserNotFound
 from etcdkit.base.password_file import read_password  # the chart imports it from here, where all images have it
 from etcdkit.base.urls import parse_url
 from etcdkit.client.rpc.aio import AsyncRpcClient
@@ -28,6 +28,7 @@ class GrpcClusterClient:
     def __init__(self, config: Config, client_tls: TlsSettings, log: logging.Logger) -> None:
         """`client_tls` are the settings of this member's client port; the flags of --auto-join replace parts."""
         self._config = config
+        self._tries_root = True
         has_own_pair = bool(config.auto_join_cert_file)
         self._credentials = Credentials(
             TlsSettings(
@@ -70,10 +71,10 @@ class GrpcClusterClient:
     async def _connect(self, url: str) -> AsyncIterator[AsyncRpcClient]:
         config = self._config
         try:
+            name, password = self._read_login()
             # Such a URL is still asked: it works while authentication is off.
-            user = "" if self._expects_tls and parse_url(url).scheme == "http" else config.auto_join_user
+            user = "" if self._expects_tls and parse_url(url).scheme == "http" else name
             context = self._credentials.grpc_context() if parse_url(url).is_secure else None
-            password = read_password(config.auto_join_password_file) if user else b""
         except (OSError, TlsFilesError, ValueError) as error:
             raise EtcdError(str(error)) from None
         async with AsyncRpcClient(
@@ -82,14 +83,26 @@ class GrpcClusterClient:
             dial_timeout=2 * max(1.0, config.election_timeout_seconds),
             ssl_context=context,
             user=user.encode(errors="surrogateescape"),
-            password=password,
+            password=password if user else b"",
         ) as client:
             try:
                 yield client
-            except UserEmpty:
-                if user != config.auto_join_user:
+            except (AuthError, UserNotFound) as error:
+                # Root's password may have changed since the first start, and the certificate may be a user's.
+                self._tries_root = not isinstance(error, AuthFailed)
+                if isinstance(error, UserEmpty) and user != name:
                     raise EtcdError(NO_PASSWORD_TEXT) from None
                 raise
+
+    def _read_login(self) -> tuple[str, bytes]:
+        """Return the user of the flags, or else root with its initial password, or none. Raise OSError."""
+        config = self._config
+        if config.auto_join_user:
+            return config.auto_join_user, read_password(config.auto_join_password_file)
+        if config.initial_root_password_file and self._tries_root:
+            with suppress(OSError):  # a cluster that is in use does not need the file, and the start has warned
+                return "root", read_password(config.initial_root_password_file)
+        return "", b""
 
 
 def _decode(members: Iterable[rpc_pb2.Member]) -> tuple[Member, ...]:

@@ -28,6 +28,7 @@ def test_with_the_defaults_etcdctl_needs_no_flag():
     ("url", "settings", "flags"),
     [
         ("http://[fd00::1]:7", {}, "'--endpoints=http://[fd00::1]:7'"),
+        ("http://a:7", {"initial_root_password_file": "p"}, "--endpoints=http://a:7 --user=root"),
         ("https://a:7", {"auto_tls": True}, "--endpoints=https://a:7 --insecure-skip-tls-verify"),
         ("https://a:7", {"cert_file": "c"}, "--endpoints=https://a:7 --cacert=FILE"),
         (
