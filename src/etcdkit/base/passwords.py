@@ -1,4 +1,4 @@
-"""Hides the passwords in a member's settings, wherever these are shown: in the log, and below /debug."""
+"""Hides the passwords in settings, wherever these are shown: in the log, below /debug, and by etcdctl --debug."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from itertools import pairwise
 from typing import Final
 
 HIDDEN: Final = "(hidden)"
+CLEAR_PASSWORD_TEXT: Final = "%s would get the password unencrypted: use https, or remove the TLS settings"
 # Up to the last @: the URL may be invalid, with no scheme, or with a slash or an @ in the password.
 _URL_PASSWORD: Final = re.compile(r"((?:\w+://)?+[^:/]*:).+(?=@)", re.DOTALL)
 

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.duration import parse_nanoseconds
-from etcdkit.base.go_text import TRUE_TEXTS
+from etcdkit.base.go_text import FALSE_TEXTS, TRUE_TEXTS
 from etcdkit.client.errors import NotSent
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.dialing import DIAL_SECONDS
@@ -109,22 +109,23 @@ def make_options(
     tls = settings if ssl_context is None else {}
     ca, cert, key = ca or tls.get("cacert", ""), cert or tls.get("cert", ""), key or tls.get("key", "")
     is_insecure = tls.get("insecure-skip-tls-verify") in TRUE_TEXTS
-    has_tls = bool(ca or cert or ssl_context) or is_insecure or tls.get("insecure-transport") == "false"
+    has_tls = bool(ca or cert or ssl_context) or is_insecure or tls.get("insecure-transport") in FALSE_TEXTS
     timeout, is_timeout_given = _choose_timeout(timeout, settings)
     domain, service_name = _choose_service(discovery_srv, discovery_srv_name, settings)
     if insecure_discovery is Default.AUTO and "insecure-discovery" in settings:
         insecure_discovery = settings["insecure-discovery"] == "true"
     if discovery_srv or (domain and not given["endpoints"]):
         expects_tls = insecure_discovery is Default.AUTO and has_tls
-        refusal = _explain_refusal(is_insecure=bool(insecure_discovery), hides_password=expects_tls and bool(secret))
+        refusal = _explain_refusal(is_insecure=bool(insecure_discovery), hides_password=has_tls and bool(secret))
         endpoints = _discover(domain, service_name, endpoints, timeout, refusal, warns=expects_tls)
     endpoints = _list_endpoints(endpoints)
     server_name = "" if insecure_discovery else domain
     if ssl_context is None and (has_tls or server_name):
         ssl_context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
     if key and not cert and not all(Endpoint(each).uses_tls(ssl_context is not None) for each in endpoints):
-        risk = ", so the password is sent unencrypted" if name and secret else ""
-        warnings.warn(f"key is given without cert: it is ignored, and the connection has no TLS{risk}", stacklevel=3)
+        if secret:
+            raise ValueError("key is given without cert, so the password would be sent unencrypted: add cert")
+        warnings.warn("key is given without cert: it is ignored, and the connection has no TLS", stacklevel=3)
     return Options(
         endpoints=endpoints,
         user=name,
@@ -199,7 +200,7 @@ def _list_endpoints(endpoints: str | Sequence[str] | None) -> tuple[str, ...]:
         return (ENDPOINT_DEFAULT,)
     if isinstance(endpoints, str):
         endpoints = [endpoint.strip() for endpoint in endpoints.split(",")]
-    return tuple(endpoint for endpoint in endpoints if endpoint)
+    return tuple(Endpoint(endpoint).text for endpoint in endpoints if endpoint)
 
 
 def _check_ssl_context(ssl_context: object, *, has_files: bool) -> None:
@@ -220,7 +221,7 @@ def _credentials(user: Text, password: Text) -> tuple[bytes, bytes]:
 def _explain_refusal(*, is_insecure: bool, hides_password: bool) -> str:
     """Return why discovered endpoints without TLS are ignored; empty if they are used."""
     if hides_password:
-        return "the password would be sent unencrypted; insecure_discovery=True allows that"
+        return "the password would be sent unencrypted"
     return "" if is_insecure else "insecure_discovery is False"
 
 

@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-_FLAGS: Final = ("endpoints", "user", "password", "cacert", "cert", "key", "insecure-skip-tls-verify")
+_FLAGS: Final = (
+    "endpoints",
+    "user",
+    "password",
+    "cacert",
+    "cert",
+    "key",
+    "insecure-skip-tls-verify",
+    "insecure-transport",
+)
 # etcdctl finds a cluster by these, and the client does not. The values are what the client needs instead.
 _NOT_READ: Final = {
     "ETCDCTL_DISCOVERY_SRV": "pass discovery_srv=, or set ETCDCTL_ENDPOINTS",

@@ -34,7 +34,7 @@ def locked(tmp_path):
 def test_a_key_without_a_certificate_warns_that_there_is_no_tls(locked):
     with pytest.warns(UserWarning, match="key is given without cert"):
         Client("unix:none", key=str(locked.key))
-    with pytest.warns(UserWarning, match="the password is sent unencrypted"):
+    with pytest.raises(ValueError, match="the password would be sent unencrypted"):
         Client("unix:none", key=str(locked.key), user="app:secret")
 
 

@@ -11,7 +11,7 @@ overrides them. Beside ETCDCTL_CONTEXT they are an error: nothing tells which of
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, MutableMapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
@@ -234,7 +234,8 @@ class Session(CommandSession):
         verify = bool(side) or not self.flags.boolean("insecure-skip-tls-verify")
         server_name = "" if side else self._server_name
         if not (cert or key or authority or server_name) and self.flags.boolean(side + "insecure-transport"):
-            if verify or not any(text.startswith("https:") for text in self.endpoints):
+            # Upstream ignores --insecure-skip-tls-verify without https, and then sends the password in clear.
+            if verify or not (self.flags.string("user") or any(text.startswith("https:") for text in self.endpoints)):
                 return None
         from etcdkit.cli.common.tls import client_context
 
@@ -332,10 +333,7 @@ class Session(CommandSession):
         return found
 
     def _check_variables(self, given: set[str], used: set[str]) -> None:
-        from_environment: MutableMapping[str, str] = {
-            name: text for name, text in self.environment.items() if name.startswith(VARIABLE_PREFIX)
-        }
-        for name, text in from_environment.items():
+        for name in [name for name in self.environment if name.startswith(VARIABLE_PREFIX)]:
             if name in used or name in self.own_variables or name in (BEHAVE_AS_VARIABLE, CONTEXT_VARIABLE):
                 continue
             from etcdkit.cli.common.zap import log_line
@@ -356,18 +354,20 @@ class Session(CommandSession):
                     "warn",
                     "unrecognized environment variable",
                     caller="flags/flag.go:93",
-                    fields={"environment-variable": f"{name}={text}"},
+                    fields={"environment-variable": name},  # upstream adds the value, which may be a secret
                 )
             )
 
     def _print_settings(self) -> None:
+        from etcdkit.base.passwords import HIDDEN, hide_password, hide_url_password
+
         lines = []
         for flag in GLOBAL_FLAGS:
             if flag.name in RARE_FLAGS and not self.flags.is_given(flag.name):
                 continue
             value = self.flags.value(flag.name)
-            if flag.name in ("password", "auth-jwt-token") and flag.name in self.from_context:
-                shown = "(from the context)"
+            if flag.name == "auth-jwt-token" and value:
+                shown = HIDDEN
             elif isinstance(value, bool):
                 shown = "true" if value else "false"
             elif flag.kind == INT:
@@ -376,8 +376,10 @@ class Session(CommandSession):
                 from etcdkit.base.duration import format_nanoseconds
 
                 shown = format_nanoseconds(value)
+            elif isinstance(value, str):
+                shown = hide_password(variable_of(flag.name), value)
             else:
-                shown = value if isinstance(value, str) else f"[{','.join(value)}]"
+                shown = f"[{','.join(map(hide_url_password, value))}]"
             lines.append(f"{variable_of(flag.name)}={shown}\n")
         self.print_error("".join(lines))
 

@@ -12,6 +12,7 @@ Upstream: client/client.go; the texts of errors are its texts.
 from __future__ import annotations
 
 import os
+import re
 from binascii import b2a_base64
 from collections.abc import Callable, Sequence
 from math import inf
@@ -23,6 +24,7 @@ from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, exchan
 from etcdkit.base.errors import EtcdError, NoLeader
 from etcdkit.base.go_text import quote as quote_bytes
 from etcdkit.base.go_text import to_bytes
+from etcdkit.base.passwords import CLEAR_PASSWORD_TEXT, HIDDEN
 from etcdkit.base.urls import Url, UrlError, parse_url
 from etcdkit.cli.etcdctl2.output import print_error
 from etcdkit.transport.http1.request_head import HttpAnswer
@@ -88,11 +90,13 @@ class ClientV2:
         request_seconds: float,
         dial_seconds: float,
         tls: TlsMaker,
+        has_tls_files: bool = False,
     ) -> None:
         """`request_seconds` 0 means no limit. Raise UrlError."""
         self._request_seconds = request_seconds or inf
         self._dial_seconds = dial_seconds
         self._tls = tls
+        self._needs_tls = has_tls_files and credentials is not None
         self._headers: dict[str, str] = {}
         if credentials is not None:
             pair = b2a_base64(to_bytes(":".join(credentials)), newline=False)
@@ -189,8 +193,10 @@ class ClientV2:
         raise ClientError("client: too many redirects")
 
     def _send(self, endpoint: str, target: Url, path: str, request: V2ClientRequest, until: float) -> HttpAnswer:
+        if self._needs_tls and target.scheme == "http":
+            raise ClientError(CLEAR_PASSWORD_TEXT % f"http://{target.host}")
         if self.trace is not None:
-            body = "" if request.body is None else f" -d {quote_bytes(request.body)}"
+            body = "" if request.body is None else f" -d {quote_bytes(_hide_password(request.body))}"
             self.trace(f"cURL Command: curl -X {request.method} {target.scheme}://{target.host}{path}{body}")
         now = monotonic()
         head_until = inf if request.waits else now + self._request_seconds
@@ -204,6 +210,11 @@ class ClientV2:
             if monotonic() < until:
                 raise ClientError(f"client: endpoint {endpoint} exceeded header timeout") from None
             raise CommandTimedOut from None
+
+
+def _hide_password(body: bytes) -> bytes:
+    """Only JSON has quotes: a form escapes them."""
+    return re.sub(rb'("password": ?")(?:[^"\\]|\\.)*', rb"\1" + HIDDEN.encode(), body)
 
 
 def _phrase(status: int) -> str:

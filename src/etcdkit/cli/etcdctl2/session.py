@@ -94,6 +94,7 @@ class V2Session:
                 request_seconds=self.options.seconds("timeout"),
                 dial_seconds=self.dial_seconds,
                 tls=self.tls,
+                has_tls_files=any(self._tls_files()),
             )
         except (UrlError, Exit) as error:
             raise plain_line(error) from None
@@ -204,4 +205,5 @@ def ask_password(question: str) -> str:
 def _with_scheme(endpoint: str) -> str:
     """Return a URL; `//host:port` gets the scheme http. Raise UrlError."""
     url = parse_url(endpoint)
-    return endpoint if url.scheme else f"http://{url.host}{url.path}"
+    # A login in the URL is not used, and --debug and errors must not show it.
+    return endpoint if url.scheme and "@" not in endpoint else f"{url.scheme or 'http'}://{url.host}{url.path}"

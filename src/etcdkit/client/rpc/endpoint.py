@@ -21,7 +21,6 @@ class Endpoint:
     __slots__ = ("text", "address", "shown", "network", "tls")
 
     def __init__(self, text: str) -> None:
-        self.text = text
         scheme, separator, rest = text.partition("://")
         if not separator and text.startswith(("unix:", "unixs:")):
             scheme, _, rest = text.partition(":")
@@ -29,6 +28,10 @@ class Endpoint:
             scheme, rest = "", text
         self.tls = _TLS_OF_SCHEME.get(scheme, TLS_IF_CONFIGURED)
         self.network = "unix" if scheme in ("unix", "unixs") else "tcp"
+        if self.network == "tcp" and "@" in rest:  # As in Go, a login in a URL is ignored. Errors must not show it.
+            rest = rest.rpartition("@")[2]
+            text = f"{scheme}{separator}{rest}"
+        self.text = text
         self.shown = rest if self.network == "unix" else rest.partition("/")[0]
         self.address = "unix:" + rest if self.network == "unix" else self.shown
         if scheme and self.address.startswith("["):  # In a URL, the "%" before an IPv6 zone is escaped.

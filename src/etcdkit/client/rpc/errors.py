@@ -21,7 +21,7 @@ NO_ENDPOINTS_TEXT: Final = "etcdclient: no available endpoints"
 
 
 class InvalidEndpoint(EtcdError, ValueError):
-    """No endpoint of the client is an address."""
+    """No endpoint of the client can be used: each is no address, or would get the password without TLS."""
 
     code = INVALID_ARGUMENT
 

@@ -7,6 +7,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.base.passwords import CLEAR_PASSWORD_TEXT
 from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.log import logger
 from etcdkit.client.rpc import errors
@@ -22,7 +23,10 @@ LEADERLESS_STAGGER_SECONDS: Final = 2.0
 class Health:
     """A "place" is an index of `endpoints`. As in etcd's client, an endpoint that is no address is never used."""
 
-    def __init__(self, endpoints: Sequence[Endpoint], setbacks: Setbacks | None = None) -> None:
+    def __init__(
+        self, endpoints: Sequence[Endpoint], setbacks: Setbacks | None = None, *, needs_tls: bool = False
+    ) -> None:
+        """`needs_tls`: the client has a password and TLS settings, so an endpoint without TLS is not used either."""
         if not endpoints:
             raise EtcdError(errors.NO_ENDPOINTS_TEXT, UNAVAILABLE)
         self.endpoints: list[Endpoint] = []
@@ -30,6 +34,8 @@ class Health:
         for endpoint in endpoints:
             try:
                 Address(endpoint.address)
+                if needs_tls and endpoint.network == "tcp" and not endpoint.uses_tls(True):
+                    raise ValueError(CLEAR_PASSWORD_TEXT % endpoint.text)
             except ValueError as error:
                 self._mistake = str(error)
                 logger().warning("endpoint is not used: %s", error)

@@ -98,7 +98,7 @@ class Client:
 
         `discovery_srv`, `discovery_srv_name`, `insecure_discovery`: as etcdctl's flags. The domain's SRV records are
         read once, now. That blocks for at most `timeout`, and raises NotSent if it fails. With a password and TLS
-        settings, records without TLS are used only with `insecure_discovery=True`.
+        settings, records without TLS are ignored.
 
         `context`: a table of etcdctl's contexts.toml, which is read instead of the variables. Other arguments override
         it. Raise ValueError if it is missing or invalid.

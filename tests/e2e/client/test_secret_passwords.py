@@ -1,0 +1,81 @@
+"""A password appears in no output, and on no connection without TLS if the user has asked for TLS."""
+
+import socket
+import subprocess
+import sys
+
+import pytest
+
+from tests.certificates import Authority
+from tests.harness import clean_environment
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
+
+ETCDCTL = [ours_binary("etcdctl"), "--dial-timeout=1s", "--command-timeout=1s"]
+ETCDCTL2 = [ours_binary("etcdctl"), "--no-sync", "--timeout=1s"]
+CLIENT = [sys.executable, "-c", "import etcdkit; c = etcdkit.Client(timeout=1); print(c); c.get('a')"]
+LOGIN = {"USER": "root:s3cret"}
+
+
+@pytest.fixture
+def listener():
+    """A port that answers nothing. The kernel keeps what clients send."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.setblocking(False)
+        yield server
+
+
+def run(command, listener, **variables):
+    address = f"127.0.0.1:{listener.getsockname()[1]}"
+    environment = clean_environment({f"ETCDCTL_{name}": text.format(address) for name, text in variables.items()})
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    assert done.returncode != 0
+    return done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(
+    ("command", "variables"),
+    [
+        ([*ETCDCTL, "get", "a"], LOGIN),
+        ([*ETCDCTL, "watch", "a"], LOGIN),
+        ([*ETCDCTL2, "get", "a"], {"API": "2", "USERNAME": "root:s3cret"}),
+        (CLIENT, LOGIN),
+    ],
+)
+def test_a_ca_and_a_password_keep_a_client_from_http(tmp_path, listener, command, variables):
+    authority = {"CA_FILE" if "API" in variables else "CACERT": str(Authority(tmp_path, "ca").cert)}
+
+    output = run(command, listener, ENDPOINTS="http://{}", **authority, **variables)
+
+    assert "would get the password unencrypted" in output
+    with pytest.raises(BlockingIOError):
+        listener.accept()
+
+
+@pytest.mark.parametrize(
+    ("command", "variables"),
+    [([*ETCDCTL, "get", "a"], {"INSECURE_SKIP_TLS_VERIFY": "true"}), (CLIENT, {"INSECURE_TRANSPORT": "false"})],
+)
+def test_a_switch_for_tls_covers_an_endpoint_without_a_scheme(listener, command, variables):
+    run(command, listener, ENDPOINTS="{}", **LOGIN, **variables)
+
+    with listener.accept()[0] as connection:
+        assert connection.recv(1) == b"\x16"  # a TLS handshake
+
+
+@pytest.mark.parametrize(
+    ("command", "variables", "shown"),
+    [
+        ([*ETCDCTL, "get", "a"], {"DEST_PASSWORD": "s3cret"}, "ETCDCTL_DEST_PASSWORD"),
+        ([*ETCDCTL, "--debug", "get", "a"], LOGIN, "ETCDCTL_USER=root:(hidden)"),
+        ([*ETCDCTL, "--debug", "--user=root", "--password=s3cret", "get", "a"], {}, "ETCDCTL_PASSWORD=(hidden)"),
+        ([*ETCDCTL, "--debug", "--auth-jwt-token=s3cret", "get", "a"], {}, "JWT_TOKEN=(hidden)"),
+        ([*ETCDCTL2, "--debug", "user", "add", 'a:"s3cret'], {"API": "2"}, "(hidden)"),
+        (CLIENT, {}, "127.0.0.1"),
+    ],
+)
+def test_no_output_shows_a_password(listener, command, variables, shown):
+    output = run(command, listener, ENDPOINTS="http://user:s3cret@{}", **variables)
+
+    assert shown in output
+    assert "s3cret" not in output
