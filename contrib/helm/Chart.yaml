@@ -1,4 +1,4 @@
 apiVersion: v2
 name: etcdkit
 description: An etcd cluster of one, three or five etcdkit members
-version: 0.2.0
+version: 0.3.0

@@ -27,10 +27,12 @@ flags:
   enable-v2: false
   quota-backend-bytes: 1073741824
 
+# Required: both Secrets, or the network policy, or `open`.
 tlsSecret: ""  # with the keys tls.crt, tls.key and ca.crt
 passwordSecret: ""  # with the key password
-
 networkPolicy: {enabled: false, clients: []}
+open: false  # accepts that any pod can read and write all keys
+
 backup: {claim: "", every: 6h, keep: 28}
 prometheus: {monitor: false, alerts: false, labels: {}}
 

@@ -1,7 +1,7 @@
 # Three members: kubectl apply -k contrib/kubernetes. See docs/deploy/statefulset.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [services.yaml, statefulset.yaml]
+resources: [networkpolicy.yaml, services.yaml, state.yaml, statefulset.yaml]
 images:
   - name: etcdkit
     newName: registry.example.com/etcdkit  # your build of contrib/Containerfile

@@ -19,7 +19,6 @@ spec:
         app: etcd
     spec:
       enableServiceLinks: false  # their variables begin with ETCD_
-      automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 999  # the image's user etcdkit
@@ -27,6 +26,7 @@ spec:
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      serviceAccountName: etcd-state  # it may only write the ConfigMap of that name
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -45,6 +45,9 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: ETCD_TRUST_PEER_NETWORK, value: "true"}
+            - name: RECORDED_STATE
+              valueFrom: {configMapKeyRef: {name: etcd-state, key: initial-cluster-state, optional: true}}
           command:
             - python
             - -c
@@ -202,9 +205,16 @@ spec:
                   for name in FLAGS.split():
                       parser.add_argument(f"--{name}", default="")
                   flags, _ = parser.parse_known_args()
+                  # etcd refuses a flag beside its variable, so the pod has the record under another name.
+                  if not flags.initial_cluster_state and os.environ.get("RECORDED_STATE") == "existing":
+                      flags.initial_cluster_state = os.environ["ETCD_INITIAL_CLUSTER_STATE"] = "existing"
+                  is_empty = not has_data(Path(flags.data_dir))
+                  is_existing = flags.initial_cluster_state == "existing"
+                  if is_empty and is_existing:
+                      text = 'If no member has data, restore a backup; see "Lost volumes" in docs/deploy/helm.md'
+                      print(f"This volume is empty, so the member waits to join its cluster. {text}.", file=sys.stderr)
                   # An existing cluster may have authentication on already. Then a wrong Secret must not stop its members.
-                  may_bootstrap = flags.initial_cluster_state != "existing" and not has_data(Path(flags.data_dir))
-                  if may_bootstrap and os.path.isfile(flags.auto_join_password_file):
+                  if is_empty and not is_existing and os.path.isfile(flags.auto_join_password_file):
                       check_password(Path(flags.auto_join_password_file))
                   if flags.data_dir:
                       check_volume(Path(flags.data_dir))
@@ -226,6 +236,78 @@ spec:
           resources:
             requests: {cpu: "250m", memory: 1Gi}
             limits: {memory: 1Gi}
+          startupProbe:  # until it succeeds, the pod is not ready
+            exec:
+              command:
+                - sh
+                - -c
+                - |
+                  python - etcd-state 2379 <<'END' || exit
+                  """Records in a ConfigMap that the cluster exists. Its pods then join, but never bootstrap, even without any volume.
+
+                  This is a startup probe, so no pod is ready before the record is written. The arguments are the ConfigMap's name, and
+                  the port of /readyz.
+                  """
+
+                  import http.client
+                  import json
+                  import os
+                  import ssl
+                  import sys
+                  from pathlib import Path
+
+                  ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+                  ASK_SECONDS_MAX = 10
+
+
+                  def check_ready(port: int) -> None:
+                      """An earlier record would keep a founder that restarts from completing the bootstrap."""
+                      connection = http.client.HTTPConnection("127.0.0.1", port, timeout=ASK_SECONDS_MAX)
+                      try:
+                          connection.request("GET", "/readyz")
+                          if connection.getresponse().status != 200:
+                              sys.exit("The member is not ready yet.")
+                      except (OSError, http.client.HTTPException) as error:
+                          sys.exit(f"The member is not ready yet: {error}")
+
+
+                  def record(name: str) -> None:
+                      # Not the default context: from Python 3.13 on, it rejects the CA of some older clusters.
+                      context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+                      context.load_verify_locations(ACCOUNT / "ca.crt")
+                      host, port = os.environ["KUBERNETES_SERVICE_HOST"], int(os.environ["KUBERNETES_SERVICE_PORT"])
+                      connection = http.client.HTTPSConnection(host, port, timeout=ASK_SECONDS_MAX, context=context)
+                      token = (ACCOUNT / "token").read_text().strip()
+                      connection.request(
+                          "PATCH",
+                          f"/api/v1/namespaces/{os.environ['NAMESPACE']}/configmaps/{name}",
+                          json.dumps({"data": {"initial-cluster-state": "existing"}}),
+                          {"Authorization": f"Bearer {token}", "Content-Type": "application/merge-patch+json"},
+                      )
+                      response = connection.getresponse()
+                      if response.status != 200:
+                          raise OSError(f"HTTP status {response.status}")
+
+
+                  def main(name: str, port: str) -> None:
+                      if os.environ.get("RECORDED_STATE") == "existing":
+                          return
+                      check_ready(int(port))
+                      try:
+                          record(name)
+                      except (OSError, http.client.HTTPException) as error:
+                          sys.exit(
+                              f"Cannot write the ConfigMap {name} through the Kubernetes API: {error}. The cluster has started, so you "
+                              'can set its flag initial-cluster-state to existing instead. See "Lost volumes" in docs/deploy/helm.md.'
+                          )
+
+
+                  if __name__ == "__main__":
+                      main(*sys.argv[1:])
+                  END
+            periodSeconds: 5
+            timeoutSeconds: 60
+            failureThreshold: 1000000  # a member that waits or catches up must not be restarted
           readinessProbe:  # no liveness probe: a member that waits or catches up does not answer
             httpGet: {path: /readyz, port: 2379}
             # Peers can reach a new pod only when DNS caches have dropped its old address, usually after 30 seconds.

@@ -24,7 +24,7 @@ def need_helm():
 
 def run_helm(*arguments, values, chart=CHART):
     command = [need_helm(), *arguments, chart, "--values=-"]
-    text = json.dumps({"image": {"name": "etcdkit"}} | values)
+    text = json.dumps({"image": {"name": "etcdkit"}, "open": True} | values)
     done = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
     if done.returncode:
         raise Refused(done.stdout + done.stderr)

@@ -65,15 +65,19 @@ def read_manifests():
 def test_the_manifests_are_rendered_from_the_chart():
     values = yaml.safe_load((MANIFESTS / "values.yaml").read_text())
 
-    assert read_manifests() == render(values), "run tools/render_chart.sh"
+    assert read_manifests() == render(values | {"open": False}), "run tools/render_chart.sh"
 
 
 def test_the_manifests_add_only_the_checks_to_a_cluster_of_the_released_ones():
-    objects = read_manifests()
-    del objects["StatefulSet/etcd"]["metadata"]["annotations"]
-    (member,) = pod_of(objects["StatefulSet/etcd"])["containers"]
-    del member["command"]
-    member["env"].remove({"name": "POD_UID", "valueFrom": {"fieldRef": {"fieldPath": "metadata.uid"}}})
+    objects = {name: each for name, each in read_manifests().items() if not name.endswith("/etcd-state")}
+    del objects["NetworkPolicy/etcd"], objects["StatefulSet/etcd"]["metadata"]["annotations"]
+    pod = pod_of(objects["StatefulSet/etcd"])
+    del pod["serviceAccountName"]
+    pod["automountServiceAccountToken"] = False
+    (member,) = pod["containers"]
+    del member["command"], member["startupProbe"]
+    added = ("POD_UID", "ETCD_TRUST_PEER_NETWORK", "RECORDED_STATE")
+    member["env"] = [each for each in member["env"] if each["name"] not in added]
 
     assert objects == read_objects((REPOSITORY / "tests/deploy/statefulset-0.6.yaml").read_text())
 
@@ -132,7 +136,8 @@ def test_a_copy_under_an_alias_keeps_its_name_and_a_second_alias_needs_another(t
         dependencies = [{"name": "etcdkit", "version": "*", "alias": alias} for alias in aliases]
         parent = {"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": dependencies}
         (tmp_path / "Chart.yaml").write_text(yaml.dump(parent))
-        values = {alias: {"image": {"name": "etcdkit"}, "fullnameOverride": name} for alias, name in aliases.items()}
+        common = {"image": {"name": "etcdkit"}, "open": True}
+        values = {alias: common | {"fullnameOverride": name} for alias, name in aliases.items()}
         objects = read_objects(run_helm("template", "shop", values=values, chart=tmp_path))
         return {each["metadata"]["name"] for each in objects.values() if each["kind"] == "StatefulSet"}
 
@@ -239,6 +244,7 @@ def test_prometheus_gets_the_metrics_port_and_the_shipped_alerts():
         ({"networkPolicy": {"clients": [{"podSelector": {"tier": "web"}}]}}, "tier"),
         ({"flags": {"--log-level": "warn"}}, "--log-level"),
         ({"flags": {"data-dir": "/tmp"}}, "flags.data-dir conflicts"),
+        ({"flags": {"trust-peer-network": True}}, "flags.trust-peer-network conflicts"),
         ({"flags": {"force-new-cluster": True}}, "flags.force-new-cluster conflicts"),
         ({"flags": {"peer-client-cert-auth": False}, "tlsSecret": "tls"}, "flags.peer-client-cert-auth conflicts"),
     ],
@@ -317,8 +323,61 @@ def test_a_new_release_has_authentication_on_before_the_probe_runs(tmp_path):
 
 def test_only_a_release_that_names_its_v2_setting_gets_the_initial_password():
     def has_password(flags):
-        return bool(find_etcd_variables({"passwordSecret": "root", "flags": flags}))
+        return "ETCD_INITIAL_ROOT_PASSWORD_FILE" in find_etcd_variables({"passwordSecret": "root", "flags": flags})
 
     assert [has_password({"enable-v2": value}) for value in (True, False, "", None)] == [True, True, False, False]
     assert not has_password({"initial-root-password-file": "/secrets/root/password"})  # both would stop the start
-    assert not find_etcd_variables({})
+    assert "ETCD_INITIAL_ROOT_PASSWORD_FILE" not in find_etcd_variables({})
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        {},
+        {"open": None},  # as in a release of an earlier chart
+        {"passwordSecret": "root"},
+        {"tlsSecret": "tls"},
+        {"tlsSecret": "tls", "flags": {"client-cert-auth": "false"}},
+        {"flags": {"client-cert-auth": True}},
+        {"networkPolicy": {"clients": [CLIENT]}},
+    ],
+    ids=str,
+)
+def test_a_release_with_an_open_port_is_refused(values):
+    with pytest.raises(Refused, match="any pod could read and write all keys"):
+        render({"open": False} | values)
+
+
+@pytest.mark.parametrize(
+    ("values", "trust"),
+    [
+        ({"tlsSecret": "tls", "passwordSecret": "root"}, None),
+        ({"tlsSecret": "tls", "flags": {"client-cert-auth": True}}, None),
+        ({"networkPolicy": {"enabled": True}}, "true"),
+        ({"open": True}, "true"),
+    ],
+    ids=str,
+)
+def test_the_peer_network_is_trusted_only_with_a_policy_or_consent(values, trust):
+    assert find_etcd_variables({"open": False} | values).get("ETCD_TRUST_PEER_NETWORK") == trust
+
+
+def test_only_the_members_may_record_the_start_and_only_in_their_config_map(everything):
+    pod, binding = pod_of(everything["StatefulSet/cart-etcd"]), everything["RoleBinding/cart-etcd-state"]
+    (source,) = (each["valueFrom"] for each in pod["containers"][0]["env"] if each["name"] == "RECORDED_STATE")
+    (rule,) = everything[f"Role/{binding['roleRef']['name']}"]["rules"]
+
+    assert binding["subjects"] == [{"kind": "ServiceAccount", "name": pod["serviceAccountName"]}]
+    assert (rule["verbs"], rule["resourceNames"]) == (["patch"], [source["configMapKeyRef"]["name"]])
+    assert "data" not in everything[f"ConfigMap/{rule['resourceNames'][0]}"], "an upgrade would overwrite the record"
+    assert pod_of(everything["Deployment/cart-etcd-backup"])["automountServiceAccountToken"] is False
+    assert "ConfigMap/etcd-state" in render({"stopped": True}), "a restore would delete the record"
+
+
+@pytest.mark.parametrize("state", ["new", "existing"])
+def test_a_release_that_gives_its_state_needs_no_access_to_kubernetes(state):
+    objects = render({"flags": {"initial-cluster-state": state}})
+    pod = pod_of(objects["StatefulSet/etcd"])
+
+    assert "etcd-state" not in yaml.dump(objects)
+    assert pod["automountServiceAccountToken"] is False and "startupProbe" not in pod["containers"][0]

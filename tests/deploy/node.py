@@ -19,6 +19,7 @@ from tests.patience import wait_until
 from tests.reference import reference_binary
 
 ADDRESS, POD_NETWORK, SERVICE_NETWORK = "10.50.0.1", "10.50.0.0/24", "10.51.0.0/24"
+API_ADDRESS = "10.51.0.1"  # of the Service `kubernetes`
 KUBECONFIG = "--kubeconfig=.kube/config"
 VOLUMES = 32
 # In a container, a process may not lower this.
@@ -95,7 +96,8 @@ def start_control_plane(box):
     token = secrets.token_hex()
     write(box, "users.csv", f"{token},tester,tester,system:masters\n")
     script = f"""
-        openssl req -x509 -noenc -keyout node.key -out node.crt -subj /CN=node -addext subjectAltName=IP:{ADDRESS} 2>&1
+        openssl req -x509 -noenc -keyout node.key -out node.crt -subj /CN=node \\
+            -addext subjectAltName=IP:{ADDRESS},IP:{API_ADDRESS} 2>&1
         kubectl config set-cluster node --server=https://{ADDRESS}:6443 --certificate-authority=node.crt
         kubectl config set-credentials tester --token={token}
         kubectl config set-context node --cluster=node --user=tester

@@ -152,10 +152,10 @@ def test_a_restore_cannot_end_beside_the_claim_of_a_dropped_member(release):
 def test_the_backup_pod_and_its_metrics_show_a_volume_that_takes_no_writes(release):
     release.create_claim("archives")
     release.write_values(
-        {"members": 1, "backup": {"claim": "archives", "every": "5s"}, "prometheus": {"monitor": True}}
+        {"members": 1, "open": True, "backup": {"claim": "archives", "every": "5s"}, "prometheus": {"monitor": True}}
     )
     # The node has no Prometheus Operator.
-    parts = "--show-only=templates/{services,statefulset,backup}.yaml"
+    parts = "--show-only=templates/{services,state,statefulset,backup}.yaml"
     release.shell(f"helm template etcd contrib/helm -f etcd.yaml --set image.name=$IMAGE {parts} | kubectl create -f-")
 
     def check(is_ready):

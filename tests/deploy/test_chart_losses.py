@@ -86,6 +86,20 @@ def test_a_lost_quorum_is_rebuilt_from_the_survivor(release):
     assert release.ctl("user", "list").split() == ["app", "root"]
 
 
+def test_a_release_that_has_lost_all_volumes_waits_for_a_restore(release):
+    release.size = 1
+    release.follow("A trial on one node")
+    release.ctl_in_pod("snapshot", "save", "/tmp/backup.db")
+    release.shell("kubectl cp etcd-0:/tmp/backup.db backup.db")
+    release.upgrade("flags.log-level=info")
+
+    lose_volume(release, "etcd-0")
+    release.wait_logged("etcd-0", "auto-join: waiting")
+    release.run_script("".join(shell_blocks(PAGE, "Restore")))
+
+    assert release.ctl_in_pod("get", "greeting") == "greeting\nhello"
+
+
 def test_no_step_stops_members_and_then_waits_for_a_dead_node(release, request):
     install(release)
     release.kubectl("create", "rolebinding", "tenant", "--clusterrole=admin", "--user=tenant")

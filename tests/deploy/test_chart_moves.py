@@ -41,7 +41,7 @@ def test_a_cluster_in_bitnamis_layout_is_refused_and_then_moved(release):
         ctl user add 'root:{PASSWORD}'; ctl auth enable
         kubectl create secret generic etcd-root '--from-literal=password={PASSWORD}'
     """)
-    release.write_values({"passwordSecret": "etcd-root"})
+    release.write_values({"passwordSecret": "etcd-root", "open": True})
     with pytest.raises(AssertionError, match="is of another chart"):
         release.shell(f"helm upgrade etcd contrib/helm {SETTINGS} 2>&1")
 
@@ -70,9 +70,11 @@ def test_the_first_chart_is_upgraded_and_restored_to_one_member_beside_old_claim
     read_pods = ("get", "pods,pvc", "--output=jsonpath={.items[*].metadata.uid}")
     pods, members = release.kubectl(*read_pods), release.read_members()
 
+    with pytest.raises(AssertionError, match="any pod could read and write all keys"):
+        release.upgrade("flags.log-level=warn")
     with pytest.raises(AssertionError, match="cannot be renamed"):
-        release.upgrade("fullnameOverride=other")
-    release.upgrade("flags.initial-cluster-state=existing")
+        release.upgrade("open=true,fullnameOverride=other")
+    release.upgrade("open=true")
     assert release.kubectl(*read_pods) == pods
     update(release)
     assert release.read_members() == members

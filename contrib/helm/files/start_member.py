@@ -151,9 +151,16 @@ def main() -> None:
     for name in FLAGS.split():
         parser.add_argument(f"--{name}", default="")
     flags, _ = parser.parse_known_args()
+    # etcd refuses a flag beside its variable, so the pod has the record under another name.
+    if not flags.initial_cluster_state and os.environ.get("RECORDED_STATE") == "existing":
+        flags.initial_cluster_state = os.environ["ETCD_INITIAL_CLUSTER_STATE"] = "existing"
+    is_empty = not has_data(Path(flags.data_dir))
+    is_existing = flags.initial_cluster_state == "existing"
+    if is_empty and is_existing:
+        text = 'If no member has data, restore a backup; see "Lost volumes" in docs/deploy/helm.md'
+        print(f"This volume is empty, so the member waits to join its cluster. {text}.", file=sys.stderr)
     # An existing cluster may have authentication on already. Then a wrong Secret must not stop its members.
-    may_bootstrap = flags.initial_cluster_state != "existing" and not has_data(Path(flags.data_dir))
-    if may_bootstrap and os.path.isfile(flags.auto_join_password_file):
+    if is_empty and not is_existing and os.path.isfile(flags.auto_join_password_file):
         check_password(Path(flags.auto_join_password_file))
     if flags.data_dir:
         check_volume(Path(flags.data_dir))

@@ -15,6 +15,11 @@
 {{ include "etcdkit.scheme" . }}://{{ include "etcdkit.name" . }}-client.{{ .Release.Namespace }}.svc:2379
 {{- end }}
 
+{{/* Not empty if the pods record the cluster's first start, because no flag gives its state. */}}
+{{- define "etcdkit.recordsStart" -}}
+{{ if not (get .Values.flags "initial-cluster-state") }}true{{ end }}
+{{- end }}
+
 {{/* The rest is common to the pods of the members and of the backups. */}}
 {{- define "etcdkit.podMetadata" -}}
 labels:
@@ -29,7 +34,6 @@ annotations: {{ toJson . }}
 
 {{- define "etcdkit.pod" -}}
 enableServiceLinks: false  # their variables begin with ETCD_
-automountServiceAccountToken: false
 securityContext:
   runAsNonRoot: true
   {{- if not .Values.omitUserId }}

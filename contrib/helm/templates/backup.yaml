@@ -13,6 +13,7 @@ spec:
       {{- include "etcdkit.podMetadata" (dict "app" (print $name "-backup") "Values" .Values) | nindent 6 }}
     spec:
       {{- include "etcdkit.pod" . | nindent 6 }}
+      automountServiceAccountToken: false
       containers:
         - name: backup
           {{- include "etcdkit.container" . | nindent 10 }}

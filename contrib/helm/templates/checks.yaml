@@ -8,9 +8,14 @@
 
 {{- range keys .Values.flags }}
   {{- $isFixed := regexMatch (printf "(?m)^- --%s(=|$)" .) (include "etcdkit.fixedFlags" $) }}
-  {{- if or $isFixed (has . (list "config-file" "force-new-cluster" "wal-dir")) }}
+  {{- if or $isFixed (has . (list "config-file" "force-new-cluster" "trust-peer-network" "wal-dir")) }}
     {{- fail (printf "flags.%s conflicts with the flags that the chart sets" .) }}
   {{- end }}
+{{- end }}
+
+{{- $hasLogin := or .Values.passwordSecret (eq (get .Values.flags "client-cert-auth" | toString) "true") }}
+{{- if not (or (and .Values.tlsSecret $hasLogin) .Values.networkPolicy.enabled .Values.open) }}
+  {{- fail "any pod could read and write all keys. Set both tlsSecret and passwordSecret, or networkPolicy.enabled=true, or accept that with open=true; see \"Access\" in docs/deploy/helm.md" }}
 {{- end }}
 
 {{- if hasKey (.Values.podLabels | default dict) "app" }}

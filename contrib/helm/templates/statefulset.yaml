@@ -1,5 +1,7 @@
 {{- $name := include "etcdkit.name" . -}}
 {{- $scheme := include "etcdkit.scheme" . -}}
+{{- $recordsStart := include "etcdkit.recordsStart" . -}}
+{{- $readyPort := ternary 2381 2379 (eq $scheme "https") -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: {{ $name }}}
@@ -19,6 +21,11 @@ spec:
       {{- include "etcdkit.podMetadata" (dict "app" $name "Values" .Values) | nindent 6 }}
     spec:
       {{- include "etcdkit.pod" . | nindent 6 }}
+      {{- if $recordsStart }}
+      serviceAccountName: {{ $name }}-state  # it may only write the ConfigMap of that name
+      {{- else }}
+      automountServiceAccountToken: false
+      {{- end }}
       {{- with .Values.placement.spreadBy }}
       affinity:
         podAntiAffinity:
@@ -36,6 +43,13 @@ spec:
             {{- $hasV2Flag := ne (get .Values.flags "enable-v2" | toString) "" }}
             {{- if and .Values.passwordSecret $hasV2Flag (not (get .Values.flags "initial-root-password-file")) }}
             - {name: ETCD_INITIAL_ROOT_PASSWORD_FILE, value: /secrets/root/password}
+            {{- end }}
+            {{- if or .Values.networkPolicy.enabled .Values.open }}
+            - {name: ETCD_TRUST_PEER_NETWORK, value: "true"}
+            {{- end }}
+            {{- if $recordsStart }}
+            - name: RECORDED_STATE
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-state, key: initial-cluster-state, optional: true}}
             {{- end }}
             {{- if .Values.tlsSecret }}
             - {name: ETCDCTL_ENDPOINTS, value: "https://$(POD).{{ $name }}.$(NAMESPACE).svc:2379"}
@@ -67,23 +81,30 @@ spec:
           resources:
             requests: {cpu: {{ quote .Values.resources.cpu }}, memory: {{ .Values.resources.memory }}}
             limits: {memory: {{ .Values.resources.memory }}}
-          {{- if and .Values.passwordSecret (not .Values.stopped) }}
+          {{- if and (or $recordsStart .Values.passwordSecret) (not .Values.stopped) }}
           startupProbe:  # until it succeeds, the pod is not ready
             exec:
               command:
                 - sh
                 - -c
                 - |
+                  {{- if $recordsStart }}
+                  python - {{ $name }}-state {{ $readyPort }} <<'END' || exit
+                  {{- .Files.Get "files/record_start.py" | trim | nindent 18 }}
+                  END
+                  {{- end }}
+                {{- if .Values.passwordSecret }}
                   {{- .Files.Get "files/enable-auth.sh" | trim | nindent 18 }}
                 - enable-auth
                 - {{ $scheme }}://127.0.0.1:2379
                 - /secrets/root/password
+                {{- end }}
             periodSeconds: 5
             timeoutSeconds: 60
             failureThreshold: 1000000  # a member that waits or catches up must not be restarted
           {{- end }}
           readinessProbe:  # no liveness probe: a member that waits or catches up does not answer
-            httpGet: {path: /readyz, port: {{ if .Values.tlsSecret }}2381{{ else }}2379{{ end }}}
+            httpGet: {path: /readyz, port: {{ $readyPort }}}
             # Peers can reach a new pod only when DNS caches have dropped its old address, usually after 30 seconds.
             # Until then, an update or a node drain must not stop the next pod.
             initialDelaySeconds: {{ if eq (int .Values.members) 1 }}0{{ else }}40{{ end }}
