@@ -12,6 +12,7 @@ too. So an entry before a gap stays only if it was committed, or if the leader t
 from __future__ import annotations
 
 import os
+from bisect import bisect_right
 from dataclasses import dataclass, field
 
 import google_crc32c
@@ -68,6 +69,12 @@ class LogRemains:
             if each != index + count + 1 or each in self.unverified:
                 return later[:count]
         return later
+
+    def find_run(self, after: int, last: int) -> StoredEntries | None:
+        """Return the entries after `after` up to `last`, if all of them are there and verified."""
+        start = bisect_right(self.entries, after, key=lambda entry: entry.index)
+        run, wanted = self.entries[start : start + last - after], range(after + 1, last + 1)
+        return run if list(run.indexes()) == list(wanted) and self.unverified.isdisjoint(wanted) else None
 
     def reaches_from(self, index: int) -> int:
         """Return the index up to which no entry after `index` is missing."""

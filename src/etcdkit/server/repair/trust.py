@@ -16,6 +16,7 @@ A record has the level of its range, unless it shows a sign of damage itself.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, IntEnum, auto
@@ -118,7 +119,8 @@ class Trust:
         """Divide all revisions of the state. `gaps` are those in its keys that could not be filled."""
         state, compared_after = self._state, self._alignment.compared_after
         end = state.revision + 1
-        lost = [_revisions_in(gap, end) for gap in gaps]
+        lost = [each for gap in gaps if (each := _revisions_in(gap, end))]
+        starts, stops = sorted(each.start for each in lost), sorted(each.stop for each in lost)
         edges = {_FIRST_WRITE, state.checksums.migrated_until + 1, compared_after + 1, end}
         edges.update(edge for each in lost for edge in (each.start, each.stop))
         ranges: list[TrustRange] = []
@@ -126,7 +128,7 @@ class Trust:
             evidence = Evidence(
                 checksum=state.checksums.of(first),
                 log=LogVerdict.AGREES if first > compared_after else LogVerdict.SILENT,
-                is_lost=any(first in each for each in lost),
+                is_lost=bisect_right(starts, first) > bisect_right(stops, first),
             )
             ranges.append(TrustRange(range(first, stop), level_of(evidence)))
         return ranges

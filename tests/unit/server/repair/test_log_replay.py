@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from etcdkit.pb import raft_internal_pb2, raft_pb2, rpc_pb2
+from etcdkit.pb import raft_pb2, rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Snapshot
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, replay_v2
 from etcdkit.state.apply.past_learners import find_past_learners
@@ -12,11 +12,8 @@ from etcdkit.state.members import Member
 from etcdkit.state.members.roster import Roster
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.backend import Backend
+from tests.unit.server.repair.short_log import entry
 from tests.unit.state.mvcc.store_on_disk import index_of
-
-
-def entry(index, **request):
-    return Entry(1, index, data=raft_internal_pb2.InternalRaftRequest(**request).SerializeToString())
 
 
 def add_member(index, member_id, *, is_learner=False):

@@ -7,7 +7,8 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
@@ -64,7 +65,7 @@ def read_verified(file: PageFile, roots: Roots, take: Take) -> Salvage:
                 gaps = [Gap(checklist.bucket, None, None)]
         if checklist.bucket == buckets.KEY and missing is not None:
             found.missing_records = missing
-        found.gaps += [replace(gap, names=checklist.name_rejected(gap)) for gap in gaps]
+        found.gaps += checklist.name_rejected(gaps)
     return found
 
 
@@ -124,14 +125,14 @@ class _Checklist:
             gaps.append(Gap(self.bucket, after, None, checksums=tuple(missing)))
         return gaps
 
-    def name_rejected(self, gap: Gap) -> tuple[bytes, ...]:
-        """Return the keys, as clients know them, of the damaged records in a gap."""
-        names = [
-            _read_key(value) if self.bucket == buckets.KEY else key
-            for key, value in self.rejected.items()
-            if gap.covers(self.bucket, key)
-        ]
-        return tuple(sorted(set(names) - {b""}))
+    def name_rejected(self, gaps: list[Gap]) -> Iterator[Gap]:
+        """Yield each gap with the keys, as clients know them, of its damaged records."""
+        keys = sorted(self.rejected)
+        for gap in gaps:
+            first = 0 if gap.after is None else bisect_right(keys, gap.after)
+            inside = keys[first : None if gap.before is None else bisect_left(keys, gap.before)]
+            names = {_read_key(self.rejected[key]) if self.bucket == buckets.KEY else key for key in inside}
+            yield replace(gap, names=tuple(sorted(names - {b""})))
 
 
 def _read_key(stored: bytes) -> bytes:

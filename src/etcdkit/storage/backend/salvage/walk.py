@@ -14,7 +14,8 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Callable, Iterator
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field
 from itertools import takewhile
@@ -42,7 +43,7 @@ from etcdkit.storage.schema.revisions import decode_revision
 
 Take = Callable[[Bucket, bytes, bytes], None]
 
-_COMPACTED_KEYS: Final = (meta.SCHEDULED_COMPACT_REVISION, meta.FINISHED_COMPACT_REVISION)
+COMPACTED_KEYS: Final = (meta.SCHEDULED_COMPACT_REVISION, meta.FINISHED_COMPACT_REVISION)
 # Length of the key, then a revision: the end of a node's head and the beginning of its content.
 _RECORD: Final = re.compile(rb"[\x11\x12]\0(?=.{8}_)", re.DOTALL)
 
@@ -69,6 +70,34 @@ class Gap:
         first = decode_revision(self.after)[0] if self.after else 1
         last = str(decode_revision(self.before)[0]) if self.before else "the newest"
         return f"keys written between revision {first} and {last}{names}"
+
+
+class GapSet:
+    """Finds out by bisection whether any of many gaps covers an item. They may overlap."""
+
+    def __init__(self, gaps: Iterable[Gap]) -> None:
+        self._gaps: list[Gap] = []  # Invariant: both their beginnings and their ends ascend.
+        for gap in sorted(gaps, key=_beginning_of):
+            last = self._gaps[-1] if self._gaps else None
+            if last is None or last.bucket != gap.bucket or _ends_before(last, gap):
+                self._gaps.append(gap)
+
+    def covers(self, bucket: Bucket, key: bytes) -> bool:
+        at = bisect_left(self._gaps, (bucket, key), key=_beginning_of)
+        return at > 0 and self._gaps[at - 1].covers(bucket, key)
+
+    def includes(self, gap: Gap) -> bool:
+        """Return whether a gap lies within one of these."""
+        at = bisect_left(self._gaps, (gap.bucket, (gap.after or b"") + b"\0"), key=_beginning_of)
+        return at > 0 and self._gaps[at - 1].bucket == gap.bucket and not _ends_before(self._gaps[at - 1], gap)
+
+
+def _beginning_of(gap: Gap) -> tuple[Bucket, bytes]:
+    return gap.bucket, gap.after or b""
+
+
+def _ends_before(gap: Gap, other: Gap) -> bool:
+    return gap.before is not None and (other.before is None or gap.before < other.before)
 
 
 @dataclass(slots=True)
@@ -175,8 +204,10 @@ class _Walk:
             self._found.damaged_pages += 1
         elif self._is_branch_lost:
             self._take_orphans(free)
+        gaps = GapSet(self._found.gaps)
         for key, value in self._remains.items():
-            self._give_copy(key, value)
+            if gaps.covers(buckets.KEY, key):
+                self._give_copy(key, value)
         self._settle_gaps(entries)
         if free and self._found.gaps:
             self._take_old_copies(free)
@@ -239,14 +270,14 @@ class _Walk:
 
     def _give(self, bucket: Bucket, key: bytes, value: bytes) -> None:
         key, value = item_of(bucket, key, value)
-        if bucket == buckets.META and key in _COMPACTED_KEYS:
+        if bucket == buckets.META and key in COMPACTED_KEYS:
             self._compacted = max(self._compacted, value)
         self._counts[bucket] += 1
         self._take(bucket, key, value)
 
     def _give_copy(self, key: bytes, value: bytes) -> None:
         """Give a record that fills a gap, once. It does not count if a compaction may have removed it."""
-        if key not in self._loose and any(gap.covers(buckets.KEY, key) for gap in self._found.gaps):
+        if key not in self._loose:
             self._loose.add(key)
             self._counts[buckets.KEY] += key > self._compacted
             self._take(buckets.KEY, key, value)
@@ -283,14 +314,14 @@ class _Walk:
 
     def _take_old_copies(self, free: set[int]) -> None:
         """Give the records of the gaps that free pages still hold. What a crash left there is newer than all gaps."""
-        gaps = [gap for gap in self._found.gaps if gap.bucket == buckets.KEY and gap.before is not None]
+        closed = [gap for gap in self._found.gaps if gap.bucket == buckets.KEY and gap.before is not None]
+        gaps = GapSet(closed)
         found: dict[bytes, bytes] = {}
-        for number in free if gaps else ():
+        for number in free if closed else ():
             page = self._file.read_page(number)
             for node in nodes_of(self._file, page, set())[0] if kind_of(page) == LEAF else ():
-                if any(gap.covers(buckets.KEY, node.key) for gap in gaps) and node.value:
-                    if is_valid(buckets.KEY, node.key, node.value):
-                        found[node.key] = node.value
+                if gaps.covers(buckets.KEY, node.key) and node.value and is_valid(buckets.KEY, node.key, node.value):
+                    found[node.key] = node.value
         is_exact = len(found) == self._found.missing_records
         for key, value in found.items():
             if is_exact or key > self._compacted:
