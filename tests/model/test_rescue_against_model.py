@@ -18,9 +18,9 @@ from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair import findings
 from etcdkit.server.repair.rescue import rescue
-from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
-from tests.model import member_damage
+from tests.model import bolt_damage, member_damage
 from tests.model.member_damage import Damage
 from tests.model.member_history import (
     CHANGED_KEY,
@@ -62,12 +62,14 @@ class Outcome:
         self.v2 = read_v2(rescued.v2store)
         self.buckets = {
             name: dict(item for items in rescued.database.iterate(name.encode()) for item in items)
-            for name in ("key", "lease", "auth", "authRoles")
+            for name in ("key", "lease", "auth", "authRoles", "meta")
         }
         self.records = [
             (decode_revision(record)[0], KeyValue.FromString(stored), is_tombstone(record))
             for record, stored in self.buckets["key"].items()
         ]
+        names = (meta.SCHEDULED_COMPACT_REVISION, meta.FINISHED_COMPACT_REVISION)
+        self.compacted = max(int.from_bytes(self.buckets["meta"].get(name, b"")[:8], "big") for name in names)
         newest = {kv.key: None if is_deleted else kv for _, kv, is_deleted in self.records}
         self.keys = {key: kv for key, kv in newest.items() if kv is not None}
 
@@ -81,6 +83,7 @@ class Outcome:
         self.unchecked_until = max((each.revision for each in each_of(findings.UncheckedValues)), default=0)
         self.lost_buckets = {buckets.NAMES[each.gap.bucket].decode() for each in each_of(findings.LostItems)}
         self.lacks_key_checksums = any(buckets.KEY in each.affected for each in each_of(findings.LostChecksums))
+        self.has_unchecked_records = bool(each_of(findings.UncheckedRecords))
         self.lacks_start = bool(each_of(findings.LostRestoredKeys))
         self.lacks_v2_start = bool(each_of(findings.LostRestoredV2Keys))
         self.doubts_access_control = bool(each_of(findings.DoubtfulAccessControl))
@@ -120,6 +123,17 @@ def check_nothing_is_invented(history, damage, outcome):
             assert change in written, revision
             if revision <= history.stored_revision and not outcome.key_gaps:
                 assert change in changes[revision]
+
+
+def check_each_revision_has_a_record(outcome):
+    """Or the report names it. Only a compaction removes records."""
+    if "meta" in outcome.lost_buckets:
+        return
+    expected = max(1, outcome.compacted) + 1
+    for revision, _, _ in outcome.records:
+        if revision > expected:
+            assert any(expected in gap and revision - 1 in gap for gap in outcome.key_gaps), expected
+        expected = max(expected, revision + 1)
 
 
 def is_named(revision, outcome):
@@ -197,13 +211,13 @@ def check_nothing_is_given_up(history, damage, outcome):
         assert intact <= {revision for revision, _, _ in outcome.records}
 
 
-def look(data_dir, damage):
+def look(data_dir, damage=None):
     """Return the outcome of a rescue; None if nothing is left."""
     try:
         with rescue(DataDir(data_dir), data_dir.with_name("scratch")) as rescued:
             return Outcome(rescued)
     except StorageError as error:
-        assert "neither keys nor a log" in str(error) and damage.in_store and damage.in_log
+        assert "neither keys nor a log" in str(error) and damage and damage.in_store and damage.in_log
         return None
 
 
@@ -214,6 +228,7 @@ def check(history, damage, outcome):
         assert min(uncommitted) > history.moments[outcome.first_uncommitted - 1].revision
         return
     check_nothing_is_invented(history, damage, outcome)
+    check_each_revision_has_a_record(outcome)
     lacks_restored_keys = outcome.lacks_start or (history.origin == Origin.RESTORED and not outcome.index)
     if not lacks_restored_keys:
         check_differences_are_named(history, damage, outcome)
@@ -244,4 +259,39 @@ def test_a_rescue_gives_what_the_member_had_or_names_the_difference(seed, tmp_pa
     for history, data_dir, damage in make_cases(seed, tmp_path / "cases"):
         if outcome := look(data_dir, damage):
             check(history, damage, outcome)
+    shutil.rmtree(tmp_path / "cases")
+
+
+def check_bolt(history, whole, damage, outcome):
+    """`whole` is the outcome without the damage. Only a log from the first start shows a change within an item."""
+    print(damage, outcome.report, sep="\n")
+    check_each_revision_has_a_record(outcome)
+    records = outcome.buckets["key"]
+    lost = {decode_revision(name)[0] for name, stored in whole.buckets["key"].items() if records.get(name) != stored}
+    lost = {revision for revision in lost if revision > whole.compacted}
+    is_right = not lost and outcome.keys == whole.keys and outcome.compacted <= whole.compacted
+    is_named = "MISSING" in outcome.report
+    if history.has_whole_log:
+        assert is_right and (not is_named or damage.bucket == b"meta")  # its index may show a longer log
+    elif damage.bucket:
+        assert is_right or is_named or outcome.has_unchecked_records
+    elif not is_named:
+        assert is_right and outcome.buckets["lease"] == whole.buckets["lease"] and outcome.v2 == whole.v2
+    elif outcome.key_gaps and not outcome.lost_buckets:  # all that is outside of the gaps is there
+        assert all(each > history.stored_revision or any(each in gap for gap in outcome.key_gaps) for each in lost)
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_a_rescue_from_a_damaged_bbolt_file(seed, tmp_path):
+    random, source = Random(seed), tmp_path / "cases/whole"
+    history = History(source / "member", random, Origin.NEW, is_calm=seed % 3 == 0)
+    whole = look(source)
+    bolt_damage.convert_to_bolt(DataDir(source))
+    history.origin = Origin.OLD  # it has no checksums
+    undamaged = look(source)
+    check(history, Damage(), undamaged)
+    assert "differs" not in undamaged.report and undamaged.has_unchecked_records != history.has_whole_log
+    for number, inflict in enumerate(bolt_damage.DAMAGES):
+        copy = shutil.copytree(source, tmp_path / f"cases/copy{number}")
+        check_bolt(history, whole, inflict(DataDir(copy), random), look(copy))
     shutil.rmtree(tmp_path / "cases")

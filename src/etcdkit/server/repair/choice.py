@@ -7,6 +7,9 @@
 That state must also beat the newest one in a dry run, if a suspect may end its replay, or if it is only the previous
 commit of the same damaged store. The newest state does not compete if no entries can be applied to it.
 
+If the log reaches back to the first start, it is the judge of a state without checksums of its own. If their records
+differ, the log alone is used.
+
 A promise is an upper bound: it counts refused requests, and entries that a gap keeps from being applied. So it favours
 older states. A dry run is exact, but copies the whole database.
 """
@@ -14,10 +17,13 @@ older states. A dry run is exact, but copies the whole database.
 from __future__ import annotations
 
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 from etcdkit.server.repair.database_state import DatabaseState
+from etcdkit.server.repair.findings import DifferingDatabase
+from etcdkit.server.repair.log_comparison import compare_with_log
 from etcdkit.server.repair.log_remains import LogRemains
 from etcdkit.server.repair.log_replay import changes_database
 from etcdkit.server.repair.member_remains import CandidateState, MemberRemains, make_empty_candidate
@@ -37,9 +43,27 @@ class _Rank(NamedTuple):
 
 
 def choose(member: MemberRemains, scratch: Path, *, apply_uncertain: bool) -> CandidateState:
-    log, candidates = member.log, [*member.candidates]
-    if member.is_from_nothing:
-        candidates.append(make_empty_candidate("the beginning of the log"))
+    beginning = make_empty_candidate("the beginning of the log")
+    if not member.is_from_nothing:
+        return _choose_by_signs(member, member.candidates, scratch, apply_uncertain)
+    best = _choose_by_signs(member, [*member.candidates, beginning], scratch, apply_uncertain)
+    log = member.log
+    judged = member.candidates[0] if best is beginning and member.candidates else best
+    # A suspect is in the report already, or has made the log the better choice.
+    if not judged.state.checksums.are_late or judged.trust.suspects or log.reaches_from(0) < log.last_index:
+        return best
+    comparison = compare_with_log(judged.state, log, scratch)
+    if comparison is None:
+        return best
+    if comparison.first_difference is not None:
+        return replace(beginning, replaces=DifferingDatabase(judged.state.name, comparison.first_difference))
+    return replace(best, is_confirmed=True) if best.state.is_whole else beginning
+
+
+def _choose_by_signs(
+    member: MemberRemains, candidates: list[CandidateState], scratch: Path, apply_uncertain: bool
+) -> CandidateState:
+    log = member.log
     if not candidates:
         return make_empty_candidate("the log alone")
     index = max(each.state.index for each in candidates)

@@ -17,13 +17,12 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from google.protobuf.message import DecodeError
-
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import IdFile
+from etcdkit.server.repair.revision_holes import RecordRuns
 from etcdkit.state.members.roster import Roster, read_roster
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import MIGRATED_KEY, MIGRATION_KEY
@@ -31,8 +30,8 @@ from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.pages.page_file import PageFile, Roots
 from etcdkit.storage.backend.salvage.unfinished_commit import Item, read_unfinished
 from etcdkit.storage.backend.salvage.verified_salvage import read_verified
-from etcdkit.storage.backend.salvage.walk import Gap, Salvage, read_notes, read_pages
-from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.backend.salvage.walk import COMPACTED_KEYS, Gap, GapSet, Salvage, read_notes, read_pages
+from etcdkit.storage.bolt.salvage import read_bolt
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_revision, is_tombstone
@@ -46,6 +45,7 @@ _ZERO_SECTOR = bytes(511)  # its last byte may be the padding after a record
 _LARGE_BYTES = 2000
 # Every object of Kubernetes ends with an empty field.
 _KUBERNETES_END = b'"\0'
+ACCESS_CONTROL = (buckets.AUTH, buckets.AUTH_ROLES, buckets.AUTH_USERS)
 _MEMBER_BUCKETS = (buckets.MEMBERS, buckets.MEMBERS_REMOVED)
 
 
@@ -94,11 +94,7 @@ def is_member_id(key: bytes) -> bool:
 
 
 def _decode_record(name: bytes, stored: bytes) -> PutRecord:
-    """One that cannot be decoded has no key, so no request fits it."""
-    try:
-        kv = KeyValue.FromString(stored)
-    except DecodeError:  # a bbolt file is read without checks
-        kv = KeyValue()
+    kv = KeyValue.FromString(stored)
     return PutRecord(decode_revision(name)[0], kv.key, digest_of(kv.key, kv.value))
 
 
@@ -107,10 +103,11 @@ class DatabaseState:
     """One state of a database, as its file shows it. `trust` says what follows from that."""
 
     name: str
-    read: Callable[[Take], None]  # gives all items that are left
+    read: Callable[[Take], object]  # gives all items that are left
     index: int = 0  # the last entry whose effects it has; 0 if that is lost
     older_index: int = 0  # that of the state before it, if its own is lost
     revision: int = 0
+    compacted: int = 0
     gaps: list[Gap] = field(default_factory=list)
     missing_records: int | None = 0
     is_openable: bool = False  # by LMDB, as it is
@@ -188,10 +185,11 @@ def find_states(data_dir: DataDir, store: Path | None, id_file: IdFile | None = 
             continue
         summary = _Summary()
         try:
-            _read_bolt(path, summary.take)
+            gaps = read_bolt(path, summary.take)
         except StorageError:
-            continue  # absent, or damaged
-        read = partial(_read_bolt, path)
+            continue  # absent, or without a readable root
+        gaps += summary.find_holes(gaps)
+        read: Callable[[Take], object] = partial(read_bolt, path)
         if verified and path == data_dir.imported_db:
             read = partial(_read_corrected, path, summary.newest, verified[0])
         yield DatabaseState(
@@ -199,6 +197,9 @@ def find_states(data_dir: DataDir, store: Path | None, id_file: IdFile | None = 
             read=read,
             index=summary.index,
             revision=summary.revision,
+            compacted=summary.compacted,
+            gaps=gaps,
+            missing_records=None if any(gap.bucket == buckets.KEY for gap in gaps) else 0,
             member_ids=summary.member_ids,
             member_records=summary.member_records,
             checksums=Checksums(are_late=True),
@@ -221,6 +222,7 @@ class _Summary:
         self.index = 0
         self.newest = b""
         self.compacted = 0
+        self._runs = RecordRuns()
         self.member_ids: set[int] = set()
         self.member_records: dict[bytes, bytes] = {}
         self.empty: list[bytes] = []  # records without content
@@ -230,6 +232,7 @@ class _Summary:
     def take(self, bucket: Bucket, key: bytes, value: bytes) -> None:
         if bucket == buckets.KEY:
             self.newest = max(self.newest, key)
+            self._runs.add(key)
             if not value:
                 self.empty.append(key)
             elif _ZERO_SECTOR in value or (len(value) > _LARGE_BYTES and value.endswith(b"\0\0")):
@@ -238,12 +241,19 @@ class _Summary:
                 self.with_zero_end.append(_decode_record(key, value))
         elif bucket == buckets.META and key == meta.CONSISTENT_INDEX and len(value) == 8:
             self.index = meta.decode_u64(value)
-        elif bucket == buckets.META and key == meta.SCHEDULED_COMPACT_REVISION and is_revision(value):
-            self.compacted = decode_revision(value)[0]
+        elif bucket == buckets.META and key in COMPACTED_KEYS and is_revision(value):
+            self.compacted = max(self.compacted, decode_revision(value)[0])
         elif bucket in _MEMBER_BUCKETS and is_member_id(key):
             self.member_ids.add(int(key, 16))
             if bucket == buckets.MEMBERS:
                 self.member_records[key] = value
+
+    def find_holes(self, known: list[Gap]) -> list[Gap]:
+        """Return the gaps that only the sequence of revisions shows."""
+        if any(gap.bucket == buckets.META for gap in known):  # the compaction is not known
+            return []
+        gaps = GapSet(known)
+        return [hole for hole in self._runs.find_holes(self.compacted) if not gaps.includes(hole)]
 
     def find_emptied(self) -> list[Gap]:
         """Return a gap for each record whose size was zeroed. Only the mark of a raised revision is empty by right."""
@@ -272,6 +282,8 @@ def _read_store(path: Path, checksum: Checksum) -> list[DatabaseState]:
             salvage = walk(file, roots, summary.take)
             emptied = summary.find_emptied()
             gaps = salvage.gaps + emptied
+            are_late = not has_checksums or MIGRATION_KEY in notes or checksum == Checksum.OWN_OR_IMPORT
+            holes = summary.find_holes(gaps) if are_late else []
             is_verified = has_checksums and buckets.KEY not in salvage.unverified
             # Copies of rejected records at the end would look like those of an unfinished commit.
             is_end_rejected = is_verified and any(gap.bucket == buckets.KEY and gap.before is None for gap in gaps)
@@ -282,16 +294,17 @@ def _read_store(path: Path, checksum: Checksum) -> list[DatabaseState]:
                 read=partial(_read_states, walk, path, [roots], emptied),
                 index=summary.index,
                 revision=summary.revision,
+                compacted=summary.compacted,
                 member_ids=summary.member_ids,
                 member_records=summary.member_records,
-                gaps=gaps,
-                missing_records=None if emptied else salvage.missing_records,
+                gaps=gaps + holes,
+                missing_records=None if emptied or holes else salvage.missing_records,
                 is_openable=salvage.is_whole and not emptied and len(file.roots) == 2,
                 unfinished=[] if states or is_end_rejected else read_unfinished(file, roots, summary.newest),
                 checksums=Checksums(
                     migrated_until=_find_migrated_revision(notes) if has_checksums else 0,
                     later=checksum if is_verified else Checksum.NONE,
-                    are_late=not has_checksums or MIGRATION_KEY in notes or checksum == Checksum.OWN_OR_IMPORT,
+                    are_late=are_late,
                     lost_in=tuple(salvage.unverified),
                 ),
                 zeroed=frozenset(summary.with_zero_sector + zero_ends),
@@ -318,14 +331,16 @@ def _find_migrated_revision(notes: dict[bytes, bytes]) -> int:
 
 def _read_states(walk: Walk, path: Path, states: list[Roots], gaps: list[Gap], take: Take) -> None:
     """Give the items of the first state, after those of the second one that lie in the gaps."""
+    # A revision never changes, so one that fits a known checksum was found already. Another would be corrupt.
+    fillable = GapSet(gap for gap in gaps if not (gap.bucket == buckets.KEY and gap.checksums))
+    lost = GapSet(gaps)
 
     def take_missing(bucket: Bucket, key: bytes, value: bytes) -> None:
-        # A revision never changes, so one that fits a known checksum was found already. This one would be corrupt.
-        if any(gap.covers(bucket, key) and not (bucket == buckets.KEY and gap.checksums) for gap in gaps):
+        if fillable.covers(bucket, key):
             take(bucket, key, value)
 
     def take_intact(bucket: Bucket, key: bytes, value: bytes) -> None:
-        if value or bucket != buckets.KEY or not any(gap.covers(bucket, key) for gap in gaps):
+        if value or bucket != buckets.KEY or not lost.covers(bucket, key):
             take(bucket, key, value)
 
     file = PageFile(path)
@@ -344,14 +359,5 @@ def _read_corrected(imported: Path, newest: bytes, store: DatabaseState, take: T
         if bucket == buckets.KEY and key <= newest and store.checksums.of(decode_revision(key)[0]).may_be_own:
             take(bucket, key, value)
 
-    _read_bolt(imported, take)
+    read_bolt(imported, take)
     store.read(take_copy)
-
-
-def _read_bolt(path: Path, take: Take) -> None:
-    with BoltReader(path) as reader:
-        for name in reader.bucket_names():
-            if name in buckets.BY_NAME:
-                for items in reader.iterate(name):
-                    for key, value in items:
-                        take(buckets.BY_NAME[name], key, value)

@@ -116,6 +116,13 @@ class UncheckedValues(Unchecked):
     )
 
 
+class UncheckedRecords(Unchecked):
+    text = (
+        "records may have been written without checksums, and the log does not prove them, so a changed byte in a "
+        "deletion or a version is not noticed, nor is every lost record"
+    )
+
+
 class UncheckedBuckets(Unchecked):
     text = (
         "users, roles and leases may have been written without checksums, "
@@ -262,6 +269,16 @@ class DoubtfulAccessControl(Uncertain):
 class UnprovenDatabase(Uncertain):
     name: str
     text = "all keys: nothing proves that the log continues {name}"
+
+
+@dataclass(frozen=True)
+class DifferingDatabase(Uncertain):
+    name: str
+    revision: int
+    text = (
+        "keys written from revision {revision} on: {name} differs from the log there, so the log was used. "
+        "If the member has worked with corrupt records, its clients got other results"
+    )
 
 
 class ImportedStart(Uncertain):

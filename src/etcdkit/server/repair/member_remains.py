@@ -16,7 +16,7 @@ from etcdkit.server.datadir.mismatch import find_mismatch
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.snap_files import list_snapshot_indexes
 from etcdkit.server.repair.database_state import DatabaseState, find_states
-from etcdkit.server.repair.findings import Entries
+from etcdkit.server.repair.findings import DifferingDatabase, Entries
 from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.trust import Trust
@@ -31,6 +31,8 @@ class CandidateState:
     alignment: LogAlignment
     trust: Trust
     is_unproven: bool = False  # nothing ties it to the log
+    is_confirmed: bool = False  # a replay of the log gives the same records
+    replaces: DifferingDatabase | None = None  # a state that was not chosen, because it differs from that replay
 
     @property
     def is_doubtful(self) -> bool:
@@ -112,7 +114,7 @@ def _find_candidates(facts: Facts, log: LogRemains, is_from_nothing: bool) -> li
         is_unproven = is_lone_import and not is_import_of_log(data_dir, facts.log)
         candidates.append(CandidateState(state, alignment, trust, is_unproven))
         is_intact = state.is_openable or (database.is_bolt and state.name == str(database.path))
-        if is_intact and state.index >= max(1, facts.log.snapshot.index) and not trust.suspects:
+        if is_intact and state.is_whole and state.index >= max(1, facts.log.snapshot.index) and not trust.suspects:
             break
     if candidates:
         # Binary values are no reason to prefer an older file that has them, too.

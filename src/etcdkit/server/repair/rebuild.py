@@ -13,6 +13,7 @@ from typing import Final
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.server.repair import findings
+from etcdkit.server.repair.database_state import ACCESS_CONTROL
 from etcdkit.server.repair.findings import Entries, RescueFinding
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database
 from etcdkit.server.repair.lost_records import Refill, refill
@@ -21,9 +22,8 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.salvage.walk import Gap
 from etcdkit.storage.schema import buckets
 
-_ACCESS_CONTROL: Final = (buckets.AUTH, buckets.AUTH_ROLES, buckets.AUTH_USERS)
 # What decides whether a request is refused, apart from the keys; and the index at which the replay begins.
-GUARDS: Final = (*_ACCESS_CONTROL, buckets.ALARM, buckets.LEASE, buckets.META)
+GUARDS: Final = (*ACCESS_CONTROL, buckets.ALARM, buckets.LEASE, buckets.META)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,7 +83,7 @@ class _Rebuild:
             self._found.append(findings.Refilled(refilled.count))
         self._found += [findings.LostKeys(gap, lost) for gap in refilled.remaining]
         self._found += [findings.LostItems(gap) for gap in self._state.gaps if gap.bucket != buckets.KEY]
-        if self._state.lacks(*_ACCESS_CONTROL):
+        if self._state.lacks(*ACCESS_CONTROL):
             self._found.append(findings.DoubtfulAccessControl())
 
     def _take_unfinished(self) -> None:

@@ -53,6 +53,7 @@ from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.user_content import remove_user_content
 from etcdkit.storage.backend.offline import StoreReader
+from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.store_version import STORE_FILE
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, records
@@ -132,6 +133,8 @@ class _Work:
         facts = member.facts
         if facts.unlinked_store:  # not read, because it may be from before a restore or a repair
             self.found.append(findings.UnusableStore(str(refuse_lost_link(facts))))
+        if facts.database.error and not is_lmdb(facts.database.path):  # the state of a store names its own damage
+            self.found.append(findings.UnusableStore(facts.database.error))
         if not facts.data_dir.wal.exists():
             self.found.append(findings.NoLog(facts.data_dir.wal))
 
@@ -141,7 +144,8 @@ class _Work:
         """Return the database: that of the member if it has everything, else one that is built."""
         member, state = self._member, self._base.state
         later = self._log.entries_after(state.index)
-        is_current = state.is_openable and self._base is member.candidates[0] and (later or not state.unfinished)
+        is_newest = state.is_openable and state.is_whole and state is member.candidates[0].state
+        is_current = is_newest and (later or not state.unfinished)
         database: StoreReader | BoltReader | None = None
         if is_current and state.name == str(member.facts.database.path) and not any(map(changes_database, later)):
             try:
@@ -265,6 +269,8 @@ class _Work:
             self.found.append(findings.MoreSuspects(len(suspects) - _SUSPECTS_NAMED_MAX))
         if base.state.checksums.lost_in:
             self.found.append(findings.LostChecksums(base.state.checksums.lost_in))
+        if base.replaces:
+            self.found.append(base.replaces)
         if base.is_unproven:
             self.found.append(findings.UnprovenDatabase(base.state.name))
 
@@ -273,6 +279,8 @@ class _Work:
         member, state = self._member, self._base.state
         if revision := self._base.trust.unchecked_until:
             yield findings.UncheckedValues(revision)
+        if state.checksums.are_late and not self._base.is_confirmed:
+            yield findings.UncheckedRecords()
         if state.checksums.are_late:
             yield findings.UncheckedBuckets()
         if not state.index and member.is_from_nothing and not member.facts.log.id_file.began_empty:

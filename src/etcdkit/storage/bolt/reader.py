@@ -3,6 +3,7 @@
 Rules
   * Nothing in the file is trusted: page ids, counts, offsets and sizes are checked against the page and the file, each
     page may be visited once, keys must ascend. Damage raises BoltError; it never causes a crash or an endless loop.
+  * bbolt writes the data of a page right after its table, without holes. So a changed count or size is noticed.
   * The file is read with pread, not mapped: a truncated file or a bad sector is then an error and not a SIGBUS.
   * The reader takes a shared lock. A running etcd holds an exclusive one, and its file must not be read.
 """
@@ -114,7 +115,7 @@ class BoltReader:
         waiting = [root]
         while waiting:
             number = waiting.pop()
-            page = self._page(number, seen)
+            page = self._visit(number, seen)
             _, flags, count, _ = PAGE_HEADER.unpack_from(page)
             if flags == BRANCH:
                 waiting += self._children(number, page, count)
@@ -188,7 +189,7 @@ class BoltReader:
         waiting = [(root, 0)]
         while waiting:
             number, depth = waiting.pop()
-            page = self._page(number, seen)
+            page = self._visit(number, seen)
             _, flags, count, _ = PAGE_HEADER.unpack_from(page)
             if flags == LEAF:
                 yield f"page {number}", page
@@ -198,12 +199,11 @@ class BoltReader:
             else:
                 raise BoltError(f"{self._path}: page {number} at depth {depth} has flags {flags:#x}")
 
-    def _page(self, number: int, seen: bytearray) -> bytes:
+    def _page(self, number: int) -> bytes:
         """Return a page with its overflow pages."""
         meta = self.meta
         if not 2 <= number < meta.high_water:
             raise BoltError(f"{self._path}: page {number} is outside of the file of {meta.high_water} pages")
-        self._mark_seen(number, seen)
         page = self._read(number * meta.page_bytes, meta.page_bytes)
         if len(page) < meta.page_bytes:
             raise BoltError(f"{self._path}: page {number} is cut off")
@@ -213,20 +213,22 @@ class BoltReader:
         if overflow:
             if number + overflow >= meta.high_water:
                 raise BoltError(f"{self._path}: page {number} runs over the end of the file by its overflow {overflow}")
-            for follower in range(number + 1, number + 1 + overflow):
-                self._mark_seen(follower, seen)
             page += self._read((number + 1) * meta.page_bytes, overflow * meta.page_bytes)
         return page
 
-    def _mark_seen(self, number: int, seen: bytearray) -> None:
-        """Mark a page as part of the tree. A page that is used twice could cause an endless loop."""
-        bit = 1 << (number & 7)
-        if seen[number >> 3] & bit:
-            raise BoltError(f"{self._path}: page {number} is used twice")
-        seen[number >> 3] |= bit
+    def _visit(self, first: int, seen: bytearray) -> bytes:
+        """Return a page, and mark it as part of the tree. A page that is used twice could cause an endless loop."""
+        page = self._page(first)
+        for number in range(first, first + len(page) // self.meta.page_bytes):
+            bit = 1 << (number & 7)
+            if seen[number >> 3] & bit:
+                raise BoltError(f"{self._path}: page {number} is used twice")
+            seen[number >> 3] |= bit
+        return page
 
     def _children(self, number: int, page: bytes, count: int) -> list[int]:
-        if count == 0 or HEADER_BYTES + count * ELEMENT_BYTES > len(page):
+        (table_bytes,) = unpack_from("<I", page, HEADER_BYTES)  # the position of the first key
+        if count == 0 or table_bytes != count * ELEMENT_BYTES or HEADER_BYTES + table_bytes > len(page):
             raise BoltError(f"{self._path}: branch page {number} cannot have {count} elements")
         return list(unpack_from("<" + "8xQ" * count, page, HEADER_BYTES))
 
@@ -236,12 +238,17 @@ class BoltReader:
         size = len(page)
         if flags != LEAF or HEADER_BYTES + count * ELEMENT_BYTES > size:
             raise BoltError(f"{self._path}: {place}: not a leaf of {count} elements (flags {flags:#x}, {size} bytes)")
+        if not count and any(page[HEADER_BYTES : HEADER_BYTES + ELEMENT_BYTES]):
+            raise BoltError(f"{self._path}: {place}: a leaf without elements has a table of them")
         numbers = unpack_from(f"<{4 * count}I", page, HEADER_BYTES)
         elements: list[tuple[int, bytes, bytes]] = []
         place_of_element = HEADER_BYTES
+        end = HEADER_BYTES + count * ELEMENT_BYTES
         for index in range(0, 4 * count, 4):
             element_flags, position, key_bytes, value_bytes = numbers[index : index + 4]
             start = place_of_element + position
+            if start != end:
+                raise BoltError(f"{self._path}: {place}: element {index // 4} begins at {start} instead of {end}")
             middle = start + key_bytes
             end = middle + value_bytes
             if end > size:

@@ -5,80 +5,29 @@ from contextlib import closing
 
 import pytest
 
-from etcdkit.base.invariant import StorageError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id
 from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
-from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import checksum_of
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
-from etcdkit.storage.snap import Snapshotter
-from etcdkit.storage.wal import Wal, WalSnapshot
-from tests.unit.server.repair.test_log_replay import add_member, entry, v2
+from tests.unit.server.repair.short_log import (
+    MIDDLE,
+    START,
+    entry,
+    failed_swap,
+    look,
+    put,
+    replace_store_by_bolt,
+    write_member,
+    zero_page,
+)
+from tests.unit.server.repair.test_log_replay import add_member, v2
 from tests.unit.storage.stored import change_in_place, import_bolt, open_migrated, open_without_checksums
-
-START = 10  # the log begins after this entry
-MIDDLE = 50
-
-
-def put(index, lease=0):
-    return entry(index, put=pb.PutRequest(key=b"key%d" % (index % 40), value=b"<%d>" % index * 100, lease=lease))
-
-
-def failed_swap(index):
-    txn = pb.TxnRequest()
-    txn.compare.add(key=b"key1", target=pb.Compare.VALUE, value=b"another")
-    txn.success.add().request_put.CopyFrom(pb.PutRequest(key=b"key1", value=b"refused"))
-    return entry(index, txn=txn)
-
-
-def write_member(data_dir, *special, unstored=(), open_store=Backend.open, commit_at=0):
-    """Write 100 entries: puts, but for `special`. Return the records of the store."""
-    by_index = {index: put(index) for index in range(1, 101)} | {each.index: each for each in special}
-    entries = list(by_index.values())
-    member = data_dir / "member"
-    (member / "snap").mkdir(parents=True)
-    Snapshotter(str(member / "snap")).save(Snapshot(V2Store().dump(), START, 1, ConfState([1])))
-    with closing(Wal.create(str(member / "wal"), b"", segment_bytes=1 << 17)) as wal:
-        wal.persist(wal.encode_snapshot(WalSnapshot(START, 1, ConfState([1]))))
-        for each in [*entries[START:], *unstored]:
-            wal.persist(wal.encode([each], HardState(1, 1, each.index)))
-    with closing(open_store(member)) as backend:
-        replay = OfflineApplier(backend)
-        for each in entries:
-            replay.apply(each)
-            if each.index == commit_at:
-                backend.flush()
-    with StoreReader(DataDir(data_dir).db) as reader:
-        return records_of(reader)
-
-
-def records_of(reader):
-    return dict(item for items in reader.iterate(b"key") for item in items)
-
-
-def replace_store_by_bolt(data_dir):
-    with StoreReader(data_dir.db) as reader:
-        rewrite_bolt(reader, data_dir.path / "bolt", {})
-    (data_dir.path / "bolt").replace(data_dir.db)
-
-
-def zero_page(data_dir, index):
-    path = data_dir / "member/snap/db"
-    data = path.read_bytes()
-    pages = [data[at : at + 4096] for at in range(0, len(data), 4096)]
-    path.write_bytes(b"".join(bytes(4096) if b"<%d>" % index * 100 in page else page for page in pages))
-
-
-def look(data_dir, **options):
-    with rescue(DataDir(data_dir), data_dir / "scratch", **options) as rescued:
-        return records_of(rescued.database), rescued
 
 
 def test_lost_records_come_back_as_they_were(tmp_path):
@@ -95,6 +44,20 @@ def test_lost_records_come_back_as_they_were(tmp_path):
     records, rescued = look(tmp_path)
     assert records == whole and not rescued.missing
     assert any("made again from the log" in note for note in rescued.notes)
+
+
+def test_a_later_gap_sees_what_happened_since_the_first_one(tmp_path):
+    whole = write_member(
+        tmp_path,
+        entry(40, lease_grant=pb.LeaseGrantRequest(ID=7, TTL=60)),
+        put(48, lease=7),
+        entry(MIDDLE, delete_range=pb.DeleteRangeRequest(key=b"key3", range_end=b"key4")),
+        entry(74, lease_revoke=pb.LeaseRevokeRequest(ID=7)),
+    )
+    zero_page(tmp_path, 25)
+    zero_page(tmp_path, 75)
+    records, rescued = look(tmp_path)
+    assert records == whole and not rescued.missing
 
 
 @pytest.mark.parametrize("refused", [failed_swap(MIDDLE + 1), put(MIDDLE + 1, lease=7)], ids=["compare", "lease"])
@@ -335,13 +298,6 @@ def test_imported_values_that_the_log_does_not_reach_are_said_to_be_unchecked(tm
     data_dir.id_file.write_bytes(IdFile(make_id(), digest_of_file(data_dir.db)).encode())
     import_bolt(data_dir.db, data_dir.member)
     _, rescued = look(tmp_path)
-    assert not rescued.is_verified and rescued.notes[-2].startswith("values up to revision 11 cannot be compared")
+    assert not rescued.is_verified and rescued.notes[-3].startswith("values up to revision 11 cannot be compared")
+    assert rescued.notes[-2].endswith("nor is every lost record")
     assert rescued.notes[-1].startswith("users, roles and leases may have been written without checksums")
-
-
-def test_a_record_of_a_bbolt_file_that_cannot_be_decoded_is_named(tmp_path):
-    write_member(tmp_path)
-    replace_store_by_bolt(DataDir(tmp_path))
-    change_in_place(DataDir(tmp_path).db, b"\n\x05key30\x10\x1f\x18\x47", b"\xff" * 11)
-    with pytest.raises(StorageError, match="is no KeyValue"):
-        look(tmp_path)
