@@ -51,6 +51,7 @@ class TlsConnection(asyncio.Protocol):
         self._outgoing = ssl.MemoryBIO()
         self._tls: ssl.SSLObject | None = None
         self._app: Any = None  # Invariant: not None <=> the handshake has succeeded.
+        self._common_name: str | None = None  # That of the other side's certificate.
         self._timer: asyncio.TimerHandle | None = None
         self._is_over = False  # Whether the handshake has ended, with or without success.
         self._is_closing = self._is_paused = self._is_reading_later = self._has_ended = False
@@ -180,6 +181,10 @@ class TlsConnection(asyncio.Protocol):
             self._ended(error)
 
     def _open(self) -> None:
+        assert self._tls is not None
+        # Read at once: after an error on the connection, `ssl` no longer returns the certificate.
+        certificate = self._tls.getpeercert()
+        self._common_name = common_name(certificate) if certificate else None
         self._end_handshake(None)
         self._app = self._make_app()
         self._app.connection_made(self)
@@ -302,9 +307,8 @@ class TlsConnection(asyncio.Protocol):
             return self._tls.context
         if name == "ssl_object":
             return self._tls
-        if name == "common_name" and self._tls is not None:
-            certificate = self._tls.getpeercert()
-            return common_name(certificate) if certificate else default
+        if name == "common_name":
+            return default if self._common_name is None else self._common_name
         return default if self._raw is None else self._raw.get_extra_info(name, default)
 
 

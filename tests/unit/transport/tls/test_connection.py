@@ -185,6 +185,22 @@ def test_the_deadline_does_not_run_while_a_handshake_waits(tmp_path, monkeypatch
     uvloop.run(scenario())
 
 
+def test_the_common_name_outlasts_an_error_of_the_connection(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with secure(settings_of(tmp_path)) as made:
+            client = await made.client.connect("127.0.0.1", made.port, Silent)
+            client.transport.write(b"x")
+            await client.wait_received(1)
+            served = made.served[0].transport
+
+            served.data_received(bytes(100))  # no TLS record
+
+            assert served.is_closing() and served.get_extra_info("common_name") == "member"
+            client.transport.abort()
+
+    uvloop.run(scenario())
+
+
 def test_the_other_sides_common_name(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with secure(settings_of(tmp_path)) as made:
