@@ -82,6 +82,8 @@ class Peers:
     # -- transport.peer.Receiver
 
     def receive(self, message: Message) -> None:
+        if self._is_from_stranger(message):
+            return
         if message.type == MSG_SNAP:
             # Raft may get a snapshot only through `receive_snapshot`, with its database file.
             log_warn(self._log, "dropped a snapshot message that came without a database")
@@ -89,6 +91,15 @@ class Peers:
             self._failover.receive_proposal(message)
         else:
             self._raft_loop.receive(message)
+
+    def _is_from_stranger(self, message: Message) -> bool:
+        """Only a member without peers can tell: any other may be behind, and not know a new member yet.
+
+        A member that was just removed is still heard, until `is_removed` lets the transport refuse it.
+        """
+        if self._known or self._membership.find_member(self._member_id) is None:
+            return False
+        return not self._membership.is_removed(message.from_)
 
     def is_removed(self, member_id: int) -> bool:
         """Whether a member was removed, and may be told so. A member that has failed tells nothing."""
@@ -130,5 +141,7 @@ class Peers:
 
     async def receive_snapshot(self, message: Message, path: str) -> bool:
         """Give the message to raft, which decides whether to install it. The installer finds the file by its index."""
+        if self._is_from_stranger(message):
+            return False
         self._raft_loop.receive(message)
         return message.snapshot is not None and self._raft_loop.pending_snapshot_index == message.snapshot.index
