@@ -97,6 +97,7 @@ def _users() -> Iterator[Call]:
     yield put("/users/idle", {"user": "idle", "password": "i"})
     yield put("/users/other%20one", {"user": "other one", "password": "x", "roles": ["a", "b"]})
     yield put("/users/root", {"user": "root", "password": "secret"})
+    yield put("/roles/guest", {"role": "guest", "permissions": kv(["/*"], ["/*"])})  # ours would start without keys
     yield Call(method="PUT", target=AUTH + "/enable")
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from functools import partial
 from typing import NamedTuple
 
 from starlette.routing import BaseRoute
@@ -18,7 +19,7 @@ from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.api.v2.members import MembersHandler
 from etcdkit.api.v2.stats import StatsHandler
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.v2_guard import is_open_unasked, is_v2_served
+from etcdkit.embed.v2_guard import is_v2_closed, is_v2_served
 from etcdkit.server.server import Server
 
 
@@ -35,12 +36,9 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince, traf
         return V2Api()
     v2store = server.state.v2store
     auth = AuthStoreV2(server.v2_keys, v2store, server.passwords, server.log)
-
-    def is_read_only() -> bool:
-        return is_open_unasked(server, config) and not v2store.has_had_keys
-
-    access = V2Access(auth, server.log, are_names_users=config.client_cert_auth, is_read_only=is_read_only)
-    server.budget.is_v2_read_only = is_read_only
+    is_closed = partial(is_v2_closed, server, config)
+    access = V2Access(auth, server.log, are_names_users=config.client_cert_auth, is_closed=is_closed)
+    server.budget.is_v2_closed = is_closed
     traffic.is_v2_protected = lambda: access.is_checked
     members = MembersHandler(
         server.membership,

@@ -1,4 +1,4 @@
-"""Decides whether the v2 API is open to anonymous writes beside v3 authentication.
+"""Decides whether the v2 API is served, and whether v3 authentication closes it.
 
 Apart from `v2_api`, because each start needs it, and must not import the web framework for it.
 """
@@ -12,12 +12,11 @@ from etcdkit.state.v2store.user_content import AUTH_ENABLED
 
 
 def warn_of_open_v2(server: Server, config: Config) -> None:
-    """Warn if the v2 API takes anonymous writes although v3 authentication is on. Call it after the replay."""
-    if is_v2_served(config) and is_open_unasked(server, config) and server.state.v2store.has_had_keys:
+    """Warn if v3 authentication keeps clients from their v2 keys. Call it after the replay."""
+    if is_v2_served(config) and is_v2_closed(server, config) and server.state.v2store.has_had_keys:
         log_warn(
             server.log,
-            "v3 authentication does not protect the v2 API, which has been used and takes anonymous writes; "
-            "turn on v2 authentication, or start the member with --enable-v2=false; --enable-v2=true ends this warning",
+            "v3 authentication closes the v2 API, which has been used; set --enable-v2 to true or false",
         )
 
 
@@ -38,7 +37,7 @@ def _is_v2_possible(config: Config) -> bool:
     return config.enable_v2 and config.v2_deprecation == V2_NOT_YET and config.behavior.has_v2_api
 
 
-def is_open_unasked(server: Server, config: Config) -> bool:
+def is_v2_closed(server: Server, config: Config) -> bool:
     """Return whether only v3 has authentication, and etcd with the same flags would serve no v2 API."""
     if not server.auth.is_enabled or config.is_enable_v2_given:
         return False

@@ -147,9 +147,10 @@ def users(client: Any) -> None:
     auth.active = True
     guest = etcd.auth.EtcdRole(as_user(client, "root", "rootpw"), "guest")
     guest.read()
-    say("guest", sorted(guest.acls.items()))
-    guest.revoke("/*", "RW")
+    guest.revoke("/*", "RW")  # only upstream has granted them
     guest.write()
+    guest.read()
+    say("guest", sorted(guest.acls.items()))
     for name, password in (("user", "pw"), ("user", "other"), ("nobody", "pw"), ("", "")):
         say(f"as {name} {password}")
         say_rights(as_user(client, name, password))

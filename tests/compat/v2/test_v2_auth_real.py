@@ -39,6 +39,7 @@ def test_members_of_both_kinds_have_the_same_users(tmp_path: Path) -> None:
         assert ours.ask(put("/users/root", {"user": "root", "password": "secret"})).status == 201
         assert theirs.ask(put("/users/writer", {"user": "writer", "password": "w"})).status == 201
         assert ours.ask(put("/enable", b"")).status == 200
+        assert theirs.ask(put("/roles/guest", {"role": "guest", "grant": kv(["/*"])}, ROOT)).status == 200
         assert theirs.ask(put("/roles/a", {"role": "a", "permissions": kv(["/a"])}, ROOT)).status == 201
         assert ours.ask(put("/users/writer", {"user": "writer", "grant": ["a"]}, ROOT)).status == 200
         theirs.close()
@@ -65,7 +66,7 @@ def wait_same_users(cluster: RunningCluster) -> None:
 
 
 def test_guest_user_and_root(pair: Pair) -> None:
-    """First guests may do everything with keys, as after `auth enable`; then little."""
+    """First guests may do everything with keys, as after upstream's `auth enable`; then little."""
     for call in SETUP:
         pair.compare(call)
     for user in USERS:

@@ -1,14 +1,16 @@
-"""With v3 authentication on, the v2 API takes anonymous writes only if it is asked for or has been used."""
+"""With v3 authentication on, the v2 API is closed, unless it is asked for or has users of its own."""
 
 import re
 import socket
+from urllib.request import Request, urlopen
 
+from tests.compat.v2_auth_calls import basic
 from tests.compat.v2_http import ask_once
 from tests.harness_cluster import start_etcd_cluster
 from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.patience import PATIENCE_SECONDS, wait_until
 
-WARNING = "v3 authentication does not protect the v2 API"
+WARNING = "v3 authentication closes the v2 API"
 
 
 def find_upload_pool(member):
@@ -20,11 +22,14 @@ def find_upload_pool(member):
         return wait_until(lambda: in_use.search(ask_once(member, "GET", "/metrics")[1]))[1]
 
 
-def test_v2_writes_need_the_flag_or_earlier_keys(tmp_path):
+def test_v2_needs_the_flag_or_its_own_authentication(tmp_path):
     with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], password="p") as cluster:
         member = cluster.members[0]
 
         for request in [
+            ("GET", "/v2/keys/"),
+            ("GET", "/v2/keys/a?wait=true"),
+            ("GET", "/v2/auth/users"),
             ("PUT", "/v2/keys/a?value=1"),
             ("POST", "/v2/keys/a?value=1"),
             ("PUT", "/v2/keys/d?dir=true"),
@@ -33,7 +38,6 @@ def test_v2_writes_need_the_flag_or_earlier_keys(tmp_path):
         ]:
             status, body = ask_once(member, *request)
             assert status == 401 and "--enable-v2=true" in body, request
-        assert ask_once(member, "GET", "/v2/keys/")[0] == 200
         assert find_upload_pool(member) == "anonymous"
 
         member.restart(flags=["--enable-v2=true"])
@@ -41,8 +45,16 @@ def test_v2_writes_need_the_flag_or_earlier_keys(tmp_path):
         assert find_upload_pool(member) == "uploads"
         assert WARNING not in member.log_path.read_text()
 
-        assert ask_once(member, "DELETE", "/v2/keys/_hidden")[0] == 200
+        member.restart(flags=[])
+        assert ask_once(member, "GET", "/v2/keys/_hidden")[0] == 401
+        wait_until(lambda: WARNING in member.log_path.read_text())
+
+        member.restart(flags=["--enable-v2=true"])
+        assert ask_once(member, "PUT", "/v2/auth/users/root", '{"user":"root","password":"p"}')[0] == 201
+        assert ask_once(member, "PUT", "/v2/auth/enable")[0] == 200
 
         member.restart(flags=[])
-        assert ask_once(member, "PUT", "/v2/keys/b?value=1")[0] == 201
-        wait_until(lambda: WARNING in member.log_path.read_text())
+        assert ask_once(member, "GET", "/v2/keys/_hidden")[0] == 401
+        as_root = Request(f"{member.client_url}/v2/keys/_hidden", headers=basic("root", "p"))
+        with urlopen(as_root, timeout=PATIENCE_SECONDS) as response:
+            assert b'"value":"1"' in response.read()

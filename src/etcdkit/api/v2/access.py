@@ -5,7 +5,7 @@
     neither                        the role `guest` for keys; no permission for anything else
 
 While authentication is off, every request is allowed. Users and roles of the v3 API are separate. So that a
-cluster with v3 authentication is not open by default, `is_read_only` may refuse all writes.
+cluster with v3 authentication is not open by default, `is_closed` may refuse all requests for keys, users and roles.
 
 Only `log_in` waits. The checks read users and roles as they are at that moment, so a request repeats them after each
 wait (see `server.requests.recheck`).
@@ -31,9 +31,9 @@ from etcdkit.transport.http1.plain import HttpRequest
 
 _READING: Final = ("GET", "HEAD")
 _SCHEME: Final = "basic "
-READ_ONLY_TEXT: Final = (
-    "v2 writes are refused, because v3 authentication is on and does not protect the v2 API; "
-    "to allow them, start the member with --enable-v2=true"
+CLOSED_TEXT: Final = (
+    "the v2 API is closed, because v3 authentication is on and does not protect it; "
+    "to open it, start the member with --enable-v2=true"
 )
 
 
@@ -41,17 +41,17 @@ class V2Access:
     """The authorization of one member. Each check takes the result of `log_in`, and raises Unauthorized."""
 
     def __init__(
-        self, store: AuthStoreV2, log: logging.Logger, *, are_names_users: bool, is_read_only: Callable[[], bool]
+        self, store: AuthStoreV2, log: logging.Logger, *, are_names_users: bool, is_closed: Callable[[], bool]
     ) -> None:
         """`are_names_users`: the common name of a client certificate is a user name."""
         self._store = store
         self._log = log
         self._are_names_users = are_names_users
-        self._is_read_only = is_read_only
+        self._is_closed = is_closed
 
     @property
     def is_checked(self) -> bool:
-        return self._store.is_enabled
+        return self._store.is_enabled or self._is_closed()
 
     def check_root(self, request: HttpRequest, login: User | None) -> None:
         """Check that the request's user may change members, users and roles."""
@@ -60,15 +60,15 @@ class V2Access:
             if user is None or ROOT not in (user.roles or ()):
                 raise Unauthorized
 
-    def check_writable(self, request: HttpRequest) -> None:
-        if request.method not in _READING and self._is_read_only():
-            raise Unauthorized(READ_ONLY_TEXT)
+    def check_open(self) -> None:
+        if self._is_closed():
+            raise Unauthorized(CLOSED_TEXT)
 
     def check_key(self, request: HttpRequest, login: User | None, is_recursive: bool) -> None:
         """Check that the request's user may read or write its key, spelled as the client sent it."""
         if self._store.is_enabled and not self._may_use_key(request, login, is_recursive):
             raise Unauthorized
-        self.check_writable(request)
+        self.check_open()
 
     def _may_use_key(self, request: HttpRequest, login: User | None, is_recursive: bool) -> bool:
         key, is_write = request.path.removeprefix(PREFIX), request.method not in _READING

@@ -95,7 +95,7 @@ class AuthHandler:
 
     def _check(self, request: HttpRequest, login: User | None) -> None:
         self._access.check_root(request, login)
-        self._access.check_writable(request)
+        self._access.check_open()
 
 
 class _Operations:

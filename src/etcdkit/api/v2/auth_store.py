@@ -18,6 +18,7 @@ from typing import Final
 from etcdkit.api.v2.auth_records import (
     GUEST,
     ROOT,
+    PermissionsV2,
     Role,
     User,
     auth_refusal,
@@ -79,7 +80,7 @@ class AuthStoreV2:
             await self._get_latest_role(GUEST)
         except Refusal:
             log_info(self._log, "no guest role access found; creating default", role_name=GUEST)
-            await self.create_role(Role(GUEST, everything()))
+            await self.create_role(Role(GUEST, PermissionsV2([], [])))  # upstream grants it all keys
         await self._put(AUTH_ENABLED, "true", exists=True)
         log_info(self._log, "enabled auth")
 
@@ -173,7 +174,7 @@ class AuthStoreV2:
         _check_changeable(change.name)
         old = await self._get_latest_role(change.name)
         new = change_role(old, change)
-        if new == old:
+        if new == old and new.name != GUEST:  # scripts for upstream begin by revoking the keys of guests
             raise auth_refusal(400, "Role not updated. Use grant/revoke to update the role.")
         await self._put(ROLES + new.name, encode_role(new), exists=True)
         log_info(self._log, "updated a new role", role_name=new.name)

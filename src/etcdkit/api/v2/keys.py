@@ -128,7 +128,7 @@ class KeysHandler:
 
     @property
     def needs_check(self) -> bool:
-        """Return whether authentication is on: then only `log_in_and_handle` accepts a password."""
+        """Return whether a request may be denied: then only `log_in_and_handle` accepts a password."""
         return self._access.is_checked
 
     async def log_in_and_handle(self, request: HttpRequest) -> Outcome:

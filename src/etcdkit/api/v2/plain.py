@@ -102,8 +102,8 @@ class PlainKeys:
         return visit
 
     def _state(self) -> tuple[object, ...]:
-        """Return everything that the response to a read depends on: the tree, and the values in the headers."""
-        return self._v2store.current_index, self._keys.raft_state(), date_line()
+        """Return everything that the response to a read depends on: the tree, access, and the headers' values."""
+        return self._v2store.current_index, self._keys.needs_check, self._keys.raft_state(), date_line()
 
     def _send(self, reply: PlainReply, visit: V2Visit | None, response: HttpResponse) -> None:
         if visit is not None:

@@ -63,7 +63,7 @@ class Budget:
         self.stalls: Final = Stalls([self.uploads, self.anonymous, self.responses, self.lists, self.streams])
         # Whether authentication is on, and a request has no valid token. This only chooses its pool.
         self.lacks_token: Callable[[Headers], bool] = _needs_no_user
-        self.is_v2_read_only: Callable[[], bool] = _serves_no_v2
+        self.is_v2_closed: Callable[[], bool] = _serves_no_v2
         # For calls whose connection is not known.
         self.common: Final = Accounts(self, "")
 

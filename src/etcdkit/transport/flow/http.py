@@ -90,7 +90,7 @@ class HttpFlow:
             self._update_registration()
 
     def _choose_account(self, scope: Scope) -> Account:
-        if scope["path"].startswith("/v2/") and not self._budget.is_v2_read_only():
+        if scope["path"].startswith("/v2/") and not self._budget.is_v2_closed():
             return self.accounts.uploads  # the v2 API has users of its own, and guests
         return self.accounts.anonymous if self._budget.lacks_token(scope["headers"]) else self.accounts.uploads
 

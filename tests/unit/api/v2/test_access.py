@@ -9,6 +9,7 @@ from tests.unit.api.v2.asking import FORM, open_v2
 from tests.unit.api.v2.users import ROOT, basic, enable, put
 from tests.unit.event_loop import run
 
+ALL_GUESTS = {"role": "guest", "grant": {"kv": {"read": ["/*"], "write": ["/*"]}}}
 NO_GUESTS = {"role": "guest", "revoke": {"kv": {"read": ["/*"], "write": ["/*"]}}}
 
 
@@ -16,6 +17,9 @@ def test_keys_are_for_those_who_may(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_v2(tmp_path, bcrypt_cost=4) as v2:
             await enable(v2)
+            assert (await v2.ask("PUT", "/v2/keys/a", b"value=1")).status == 401
+            assert await put(v2, "roles/guest", NO_GUESTS, ROOT) == 200
+            assert await put(v2, "roles/guest", ALL_GUESTS, ROOT) == 200
             assert (await v2.ask("PUT", "/v2/keys/a", b"value=1")).status == 201
             assert await put(v2, "roles/guest", NO_GUESTS, ROOT) == 200
             for method in ("GET", "PUT", "DELETE"):
@@ -35,7 +39,7 @@ def test_a_name_that_is_a_path_is_no_user(tmp_path: Path) -> None:
             await enable(v2)
             hashed = bcrypt.hashpw(b"p", bcrypt.gensalt(4, prefix=b"2a")).decode()
             record = json.dumps({"user": "x", "password": hashed, "roles": ["root"]})
-            assert (await v2.ask("PUT", "/v2/keys/x", b"value=" + record.encode())).status == 201
+            assert (await v2.ask("PUT", "/v2/keys/x", b"value=" + record.encode(), FORM | ROOT)).status == 201
             for name in ("../../1/x", "", ".", "..", "../users/root"):
                 assert (await v2.ask("GET", "/v2/auth/users", headers=basic(name, "p"))).status == 401, name
 

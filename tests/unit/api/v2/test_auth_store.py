@@ -15,9 +15,7 @@ def test_it_is_where_members_of_etcd_keep_it(tmp_path: Path) -> None:
 
             assert store.list_children("/2") == ["/2/enabled", "/2/roles", "/2/users"]
             assert store.find_value("/2/enabled") == "true"
-            assert store.find_value("/2/roles/guest") == (
-                '{"role":"guest","permissions":{"kv":{"read":["/*"],"write":["/*"]}}}'
-            )
+            assert store.find_value("/2/roles/guest") == '{"role":"guest","permissions":{"kv":{"read":[],"write":[]}}}'
             root = store.find_value("/2/users/root")
             assert root is not None
             assert root.startswith('{"user":"root","password":"$2a$04$') and root.endswith('","roles":["root"]}')
