@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 
 from starlette.requests import Request
-from starlette.responses import Response
+from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 from starlette.types import ASGIApp
 
@@ -29,7 +29,12 @@ from etcdkit.state.members import Member
 
 
 def build_peer_api(
-    server: Server, founders: Sequence[str] = (), token: str | None = None, *, identifies_members: bool = False
+    server: Server,
+    founders: Sequence[str] = (),
+    token: str | None = None,
+    *,
+    identifies_members: bool = False,
+    is_network_trusted: bool = False,
 ) -> ASGIApp:
     """Return the application for requests of other members.
 
@@ -61,6 +66,10 @@ def build_peer_api(
     async def report_hash_steps(request: Request) -> Response:
         return Response(str(server.upkeep.maintenance.hash_steps_total), media_type="text/plain")
 
+    async def report_trust(request: Request) -> Response:
+        """For `etcdctl doctor`, which may run inside the firewall."""
+        return JSONResponse(is_network_trusted)
+
     # Also with the feature gate off: a member without a status counts as a witness.
     reports_status = server.settings.self_repair or server.store_trust.is_unconfirmed_copy
     handlers = PeerHandlers(
@@ -83,6 +92,7 @@ def build_peer_api(
             Route(RANK_PATH, tell_rank),
             Route(V2_INDEX_PATH, report_v2_index),
             Route(HASH_STEPS_PATH, report_hash_steps),
+            Route("/trusted-network", report_trust),
         ],
     )
 

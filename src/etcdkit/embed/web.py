@@ -65,6 +65,7 @@ class Web:
             TicketFile(config.member_path).load().founders,
             _find_token(server, config),
             identifies_members=tls.peer_access.identifies_members,
+            is_network_trusted=config.trust_peer_network,
         )
         self.peers_app = NoWebPages(peer_api)
         self.peers = HttpServer(self.peers_app, loop=loop)
