@@ -103,6 +103,25 @@ def test_settings_that_keep_their_promise_start(refusal, flags):
     assert not refusal(flags)
 
 
+@pytest.mark.parametrize(
+    ("local_scheme", "more"),
+    [
+        pytest.param("https", f"{CLIENT_AUTH} {PEER_AUTH} --listen-metrics-urls=http://127.0.0.1:3", id="kubeadm"),
+        pytest.param("https", f"{CLIENT_AUTH} {PEER_AUTH} --proxy=off", id="Kubespray"),
+        pytest.param(
+            "https",
+            f"{CLIENT_AUTH} --peer-client-cert-auth=false --peer-trusted-ca-file=ca",
+            id="Kubespray, switch off",
+        ),
+        pytest.param("http", "--trusted-ca-file=ca --peer-trusted-ca-file=ca", id="kubeasz"),
+    ],
+)
+def test_the_flags_of_installers_start(refusal, local_scheme, more):
+    assert not refusal(
+        f"{clients(f'https://{FAR}:1', f'{local_scheme}://127.0.0.1:1')} {CLIENT_PAIR} {TLS_PEERS} {more}"
+    )
+
+
 @pytest.mark.parametrize("name", ["client-cert-auth", "peer-client-cert-auth", "trusted-ca-file", "peer-crl-file"])
 def test_a_configuration_file_does_not_hide_a_protection(refusal, tmp_path, name):
     (tmp_path / "file").write_text("data-dir: data\n")
