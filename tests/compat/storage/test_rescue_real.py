@@ -5,11 +5,15 @@ import shutil
 import pytest
 
 from etcdkit import Client, admin
+from etcdkit.base.errors import FutureRev
+from etcdkit.client.rpc import method
+from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.harness import start_etcd
+from tests.harness_cluster import start_etcd_cluster
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 from tests.unit.server.repair.short_log import records_of
@@ -65,3 +69,28 @@ def test_no_record_is_lost_or_changed(stopped, tmp_path, place):
         assert any("differs from the log" in text for text in rescued.uncertain) == (
             place in ("deleted key", "version")
         )
+
+
+@pytest.mark.parametrize("later_puts", [0, 3])
+def test_a_sound_store_that_the_replay_does_not_give_is_kept(tmp_path, later_puts):
+    """Only the member that got this transaction refuses it. On the other one, each later revision is one higher."""
+    txn = pb.TxnRequest()
+    txn.success.add(request_put=pb.PutRequest(key=b"order", value=b"1"))
+    txn.success.add(request_range=pb.RangeRequest(key=b"price", revision=1000))
+    with start_etcd_cluster(tmp_path, 2, binaries=[reference_binary("etcd")] * 2) as cluster:
+        first, second = cluster.members
+        with cluster.client(first) as refusing, cluster.client(second) as client:
+            for number in range(20):
+                client.kv.put(b"price", b"%d" % number)
+            with pytest.raises(FutureRev):
+                refusing.call(method.KV_TXN, txn)
+            for number in range(later_puts):
+                client.kv.put(b"later/%d" % number, b"value")
+            assert client.kv.get(b"order").kvs
+            client.maintenance.defragment()  # commits the store
+    data_dir = DataDir(second.data_dir)
+
+    with rescue(data_dir, tmp_path / "scratch") as rescued, BoltReader(data_dir.db) as whole:
+        assert records_of(rescued.database) == records_of(whole)
+        assert not rescued.missing
+        assert any("from revision 22 on" in text and "was kept" in text for text in rescued.uncertain)

@@ -8,7 +8,7 @@ That state must also beat the newest one in a dry run, if a suspect may end its 
 commit of the same damaged store. The newest state does not compete if no entries can be applied to it.
 
 If the log reaches back to the first start, it is the judge of a state without checksums of its own. If their records
-differ, the log alone is used.
+differ as after damage, the log alone is used.
 
 A promise is an upper bound: it counts refused requests, and entries that a gap keeps from being applied. So it favours
 older states. A dry run is exact, but copies the whole database.
@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from etcdkit.server.repair.database_state import DatabaseState
-from etcdkit.server.repair.findings import DifferingDatabase
+from etcdkit.server.repair.findings import DifferingDatabase, DivergedDatabase
 from etcdkit.server.repair.log_comparison import compare_with_log
 from etcdkit.server.repair.log_remains import LogRemains
 from etcdkit.server.repair.log_replay import changes_database
@@ -56,7 +56,10 @@ def choose(member: MemberRemains, scratch: Path, *, apply_uncertain: bool) -> Ca
     if comparison is None:
         return best
     if comparison.first_difference is not None:
-        return replace(beginning, replaces=DifferingDatabase(judged.state.name, comparison.first_difference))
+        name, revision = judged.state.name, comparison.first_difference
+        if comparison.has_diverged and best is not beginning:
+            return replace(best, difference=DivergedDatabase(name, revision))
+        return replace(beginning, difference=DifferingDatabase(name, revision))
     return replace(best, is_confirmed=True) if best.state.is_whole else beginning
 
 

@@ -281,6 +281,16 @@ class DifferingDatabase(Uncertain):
     )
 
 
+@dataclass(frozen=True)
+class DivergedDatabase(Uncertain):
+    name: str
+    revision: int
+    text = (
+        "keys written from revision {revision} on: {name} was kept, but a replay of the log gives other records. "
+        "Other members may have other keys"
+    )
+
+
 class ImportedStart(Uncertain):
     text = "keys from before the log began: its database was imported, and may be of a restore"
 

@@ -1,7 +1,8 @@
 """Compares a database whose checksums prove nothing with a replay of a log that begins at the first start.
 
 The replay is not simply better: upstream's log does not show whether it began beside a restored database. If it did,
-the replay has other revisions, and hardly any record is the same. Damage changes few.
+the replay has other revisions, and hardly any record is the same. Upstream also applies a few requests that we refuse,
+which shifts all later revisions. Damage changes single records, and shifts nothing.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ class Comparison:
     """The result for a database that the log has made."""
 
     first_difference: int | None  # a revision; the known gaps do not count
+    has_diverged: bool  # the member has applied a request differently, so the database is what its clients saw
 
 
 def compare_with_log(state: DatabaseState, log: LogRemains, scratch: Path) -> Comparison | None:
@@ -63,7 +65,7 @@ def compare_with_log(state: DatabaseState, log: LogRemains, scratch: Path) -> Co
             # These decide which later requests are refused. A user that the log lacks is from a restore.
             if items.access.keys() == access.keys() and items.access != access:
                 differences.append(revision + 1)
-        return Comparison(min(differences, default=None))
+        return Comparison(min(differences, default=None), _has_diverged(items, replay.store.current_revision))
 
 
 class _SortedItems:
@@ -83,6 +85,14 @@ class _SortedItems:
             self.same.discard(key)
             self.other.discard(key)
             (self.same if self._replayed.get(bucket, key) == value else self.other).add(key)
+
+
+def _has_diverged(items: _SortedItems, last_replayed: int) -> bool:
+    """Return whether the differences go on to the end, or there is a put after all that the replay gives."""
+    if len(items.other) > 1 and max(items.other) > max(items.same):
+        return True
+    # A put repeats its revision in its content, so no damage has moved it there.
+    return any(decode_revision(name)[0] > last_replayed and not is_tombstone(name) for name in items.other)
 
 
 def _compare_revisions(state: DatabaseState, present: set[bytes], replayed: Backend, revision: int) -> list[int]:

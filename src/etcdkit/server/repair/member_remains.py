@@ -16,7 +16,7 @@ from etcdkit.server.datadir.mismatch import find_mismatch
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.snap_files import list_snapshot_indexes
 from etcdkit.server.repair.database_state import DatabaseState, find_states
-from etcdkit.server.repair.findings import DifferingDatabase, Entries
+from etcdkit.server.repair.findings import Entries, Uncertain
 from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.trust import Trust
@@ -32,7 +32,7 @@ class CandidateState:
     trust: Trust
     is_unproven: bool = False  # nothing ties it to the log
     is_confirmed: bool = False  # a replay of the log gives the same records
-    replaces: DifferingDatabase | None = None  # a state that was not chosen, because it differs from that replay
+    difference: Uncertain | None = None  # between that replay and the member's database
 
     @property
     def is_doubtful(self) -> bool:

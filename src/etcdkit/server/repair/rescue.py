@@ -269,8 +269,8 @@ class _Work:
             self.found.append(findings.MoreSuspects(len(suspects) - _SUSPECTS_NAMED_MAX))
         if base.state.checksums.lost_in:
             self.found.append(findings.LostChecksums(base.state.checksums.lost_in))
-        if base.replaces:
-            self.found.append(base.replaces)
+        if base.difference:
+            self.found.append(base.difference)
         if base.is_unproven:
             self.found.append(findings.UnprovenDatabase(base.state.name))
 
