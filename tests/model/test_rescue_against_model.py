@@ -36,6 +36,8 @@ from tests.model.member_history import (
 SEEDS = int(os.environ.get("ETCDKIT_RESCUE_SEEDS", "10"))
 # 213: a suspect ends the replay after the imported file, so the damaged store gives more.
 FAILED_SEEDS = {213}
+# 152: the name of the bucket `members` is corrupt, so the file seems to have only removed members.
+FAILED_BOLT_SEEDS = {152}
 DAMAGES_IF_CALM = [
     member_damage.damage_at_random,
     member_damage.damage_a_value,
@@ -269,7 +271,12 @@ def check_bolt(history, whole, damage, outcome):
     records = outcome.buckets["key"]
     lost = {decode_revision(name)[0] for name, stored in whole.buckets["key"].items() if records.get(name) != stored}
     lost = {revision for revision in lost if revision > whole.compacted}
-    is_right = not lost and outcome.keys == whole.keys and outcome.compacted <= whole.compacted
+    differing = {key for key in {*outcome.keys, *whole.keys} if outcome.keys.get(key) != whole.keys.get(key)}
+    if outcome.has_unchecked_records:  # as in any store without checksums, a refused repeat can fill a gap
+        repeats = {at for at, kv, _ in outcome.records if (kv.key, kv.value) == (CHANGED_KEY, b"refused")}
+        lost -= repeats
+        differing -= {key for key, kv in outcome.keys.items() if kv.mod_revision in repeats}
+    is_right = not lost and not differing and outcome.compacted <= whole.compacted
     is_named = "MISSING" in outcome.report
     if history.has_whole_log:
         assert is_right and (not is_named or damage.bucket == b"meta")  # its index may show a longer log
@@ -281,7 +288,7 @@ def check_bolt(history, whole, damage, outcome):
         assert all(each > history.stored_revision or any(each in gap for gap in outcome.key_gaps) for each in lost)
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", sorted({*range(SEEDS), *FAILED_BOLT_SEEDS}))
 def test_a_rescue_from_a_damaged_bbolt_file(seed, tmp_path):
     random, source = Random(seed), tmp_path / "cases/whole"
     history = History(source / "member", random, Origin.NEW, is_calm=seed % 3 == 0)

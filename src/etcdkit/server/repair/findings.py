@@ -119,7 +119,8 @@ class UncheckedValues(Unchecked):
 class UncheckedRecords(Unchecked):
     text = (
         "records may have been written without checksums, and the log does not prove them, so a changed byte in a "
-        "deletion or a version is not noticed, nor is every lost record"
+        "deletion or a version is not noticed, nor is every lost record, nor one that was made again from a refused "
+        "repeat of its request"
     )
 
 

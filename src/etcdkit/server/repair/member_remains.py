@@ -21,6 +21,7 @@ from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.trust import Trust
 from etcdkit.storage.backend.pages.file_format import is_lmdb
+from etcdkit.storage.schema import buckets
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,6 +137,8 @@ def _tie_to_log(facts: Facts, candidates: list[CandidateState]) -> list[Candidat
             # A start refuses that. The rescue is the last resort, so it reports the doubt instead.
             database.store_id = b""
             candidates = [replace(each, is_unproven=True) for each in candidates]
+    elif database.is_bolt and candidates and candidates[0].state.lacks(buckets.MEMBERS):
+        database.member_ids = set()  # the removed members alone do not show another cluster
     if database.state == State.TOO_NEW:
         raise StartRefusal(Reason.TOO_NEW, database.error)
     if refusal := find_mismatch(facts):

@@ -299,5 +299,5 @@ def test_imported_values_that_the_log_does_not_reach_are_said_to_be_unchecked(tm
     import_bolt(data_dir.db, data_dir.member)
     _, rescued = look(tmp_path)
     assert not rescued.is_verified and rescued.notes[-3].startswith("values up to revision 11 cannot be compared")
-    assert rescued.notes[-2].endswith("nor is every lost record")
+    assert rescued.notes[-2].startswith("records may have been written without checksums")
     assert rescued.notes[-1].startswith("users, roles and leases may have been written without checksums")
