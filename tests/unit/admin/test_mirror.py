@@ -6,7 +6,7 @@ from typing import Any, cast
 
 import pytest
 
-from etcdkit.admin.mirror import MirrorJob
+from etcdkit.admin.mirror import ExtraKeys, MirrorJob
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import Operation
@@ -25,7 +25,7 @@ class Source:
         self.responses = responses
         self.watched: list[rpc.WatchCreateRequest] = []
 
-    def get(self, key: bytes, *, revision: int, **options: Any) -> rpc.RangeResponse:
+    def get(self, key: bytes, *, revision: int = 0, **options: Any) -> rpc.RangeResponse:
         assert revision in (0, 5)
         left = [each for each in self.keys if each >= key]
         header = rpc.ResponseHeader(revision=5 if not revision else 7)
@@ -69,7 +69,7 @@ def mirror(source: Source, *, first_revision: int = 0, changes_max: int = 128) -
     clients = cast(RpcClient, source), cast(RpcClient, destination)
     copy = MirrorJob(*clients, prefix=b"a/", new_prefix=b"b/", changes_max=changes_max)
     with pytest.raises(EtcdError, match="required revision has been compacted"):
-        copy.run(first_revision)
+        copy.run(first_revision, ExtraKeys.KEEP)
     return destination.written, copy
 
 
@@ -85,6 +85,12 @@ def test_each_revision_is_one_transaction() -> None:
     changes = [event(6, "a/1", "x"), event(7, "a/1", None), event(7, "a/2", "y"), event(8, "a/1", "z")]
     written, _ = mirror(Source([], [rpc.WatchResponse(events=changes), COMPACTED]))
     assert written == [["put b/1 x"], ["del b/1", "put b/2 y"], ["put b/1 z"]]
+
+
+def test_a_key_that_one_revision_deletes_and_puts_is_written_once() -> None:
+    changes = [event(6, "a/1", None), event(6, "a/2", None), event(6, "a/1", "x")]
+    written, _ = mirror(Source([], [rpc.WatchResponse(events=changes), COMPACTED]))
+    assert written == [["put b/1 x", "del b/2"]]
 
 
 @pytest.mark.parametrize(("changes_max", "sizes"), [(2, [2, 2, 1]), (5, [5]), (0, [5])])

@@ -11,7 +11,7 @@ MAKE_MIRROR: Final = Command(
     "make-mirror",
     "[options] <destination>",
     "Keeps a copy of keys in another cluster",
-    details="The destination is one endpoint. Keys that only the destination has are left alone.",
+    details="The destination is one endpoint. If it has keys that the source lacks, pass --prune or --keep-extra.",
     flags=(
         CommandFlag("dest-cacert", STRING, "", "CA bundle (file) that the destination's certificate is verified with"),
         CommandFlag("dest-cert", STRING, "", "client certificate for the destination (file)"),
@@ -22,11 +22,13 @@ MAKE_MIRROR: Final = Command(
         CommandFlag(
             "dest-user", STRING, "", "user[:password] for the destination; asks for the password when it is missing"
         ),
+        CommandFlag("keep-extra", BOOL, "false", "keep the keys below the destination's prefix that the source lacks"),
         CommandFlag(
             "max-txn-ops", UINT, "128", "most changes in one transaction; a larger revision is split (0: never)"
         ),
         CommandFlag("no-dest-prefix", BOOL, "false", "remove --prefix from the copied keys"),
         CommandFlag("prefix", STRING, "", "copy only the keys with this prefix"),
+        CommandFlag("prune", BOOL, "false", "delete the keys below the destination's prefix that the source lacks"),
         CommandFlag("rev", INT, "0", "copy only the changes from this revision on (0: all keys, then changes)"),
     ),
     module="make_mirror",

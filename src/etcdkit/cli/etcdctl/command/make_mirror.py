@@ -6,7 +6,7 @@ import threading
 from time import sleep
 from typing import Final
 
-from etcdkit.admin.mirror import MirrorJob
+from etcdkit.admin.mirror import ExtraKeys, MirrorJob
 from etcdkit.base.go_text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
@@ -21,6 +21,7 @@ def run(session: Session) -> None:
         raise Exit(BAD_ARGS, "make-mirror takes one destination argument")
     prefix = to_bytes(session.flags.string("prefix"))
     new_prefix = choose_prefix(session.flags)
+    extra_keys = choose_extra_keys(session.flags)
     session.settle()
     session.is_endless = True
     destination = session.new_client(session.words, side="dest-")
@@ -35,7 +36,7 @@ def run(session: Session) -> None:
         changes_max=session.flags.integer("max-txn-ops"),
     )
     threading.Thread(target=print_counts, args=(mirror, COUNT_SECONDS), daemon=True).start()
-    mirror.run(session.flags.integer("rev"))
+    mirror.run(session.flags.integer("rev"), extra_keys)
 
 
 def choose_prefix(flags: ParsedFlags) -> bytes:
@@ -46,6 +47,15 @@ def choose_prefix(flags: ParsedFlags) -> bytes:
     if new_prefix:
         raise Exit(BAD_ARGS, "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one")
     return b""
+
+
+def choose_extra_keys(flags: ParsedFlags) -> ExtraKeys:
+    prunes, keeps = flags.boolean("prune"), flags.boolean("keep-extra")
+    if prunes and keeps:
+        raise Exit(BAD_ARGS, "`--prune` and `--keep-extra` cannot be set at the same time, choose one")
+    if prunes:
+        return ExtraKeys.PRUNE
+    return ExtraKeys.KEEP if keeps else ExtraKeys.REFUSE
 
 
 def print_counts(mirror: MirrorJob, seconds: float) -> None:
