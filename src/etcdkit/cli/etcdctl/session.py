@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 
 VARIABLE_PREFIX: Final = "ETCDCTL_"
 CONTEXT_VARIABLE: Final = "ETCDCTL_CONTEXT"
+API_2_SERVER_VARIABLES: Final = ("ETCDCTL_ENDPOINT", "ETCDCTL_PEERS")
+LOCAL_ENDPOINTS: Final = ("127.0.0.1:2379", "localhost:2379")
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
 # As in etcd's client: larger requests are refused without being sent.
@@ -86,6 +88,8 @@ class Session(CommandSession):
         """The endpoints that DNS lists with --discovery-srv, else those of --endpoints."""
         if self._discovered is None:
             self._discovered = self._discover()
+        if not (self._discovered or self.flags.is_given("endpoints")):
+            self._check_default_is_meant()
         return self._discovered or self.flags.strings("endpoints")
 
     def settle(self) -> None:
@@ -328,9 +332,16 @@ class Session(CommandSession):
             found = find_endpoints(domain, self.flags.string("discovery-srv-name"), is_insecure=is_insecure)
         except LookupFailed as error:
             raise Exit(ERROR, str(error)) from None
-        if self.context is not None and not (found or has_endpoints):  # The default endpoint may be another cluster.
+        if not (found or has_endpoints):  # The default endpoint may be another cluster.
             raise Exit(ERROR, f"the SRV records of {domain} list no endpoint with TLS")
         return found
+
+    def _check_default_is_meant(self) -> None:
+        """Raise Exit if a variable that only API 2 reads names other servers than the default endpoint."""
+        for name in API_2_SERVER_VARIABLES:
+            text = self.environment.get(name)
+            if text and not any(url.removeprefix("http://").rstrip("/") in LOCAL_ENDPOINTS for url in text.split(",")):
+                raise Exit(BAD_ARGS, f"{name} is set, but only API 2 reads it: set ETCDCTL_ENDPOINTS, or unset it")
 
     def _check_variables(self, given: set[str], used: set[str]) -> None:
         for name in [name for name in self.environment if name.startswith(VARIABLE_PREFIX)]:

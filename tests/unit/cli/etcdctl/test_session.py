@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+from etcdkit.cli.common import discovery
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.session import Session
@@ -41,3 +42,27 @@ def test_a_failed_login_leaves_no_connection_open():
             failures.append(failure)  # so that no garbage collection closes the client
 
         assert len(os.listdir("/dev/fd")) <= files
+
+
+def endpoints_of(*words, **environment):
+    session = Session(FlagSet(flags_of([ROOT])).parse(list(words)), environment)
+    session.settle()
+    return session.endpoints
+
+
+@pytest.mark.parametrize("name", ["ETCDCTL_ENDPOINT", "ETCDCTL_PEERS"])
+def test_a_variable_of_api_2_does_not_lead_to_the_default_endpoint(name):
+    staging = {name: "http://staging:2379"}
+    with pytest.raises(Exit, match=f"{name} is set, but only API 2 reads it"):
+        endpoints_of(**staging)
+
+    assert endpoints_of("--endpoints=a:1", **staging) == endpoints_of(ETCDCTL_ENDPOINTS="a:1", **staging) == ["a:1"]
+    assert endpoints_of(**{name: "http://b:2379,http://localhost:2379/"}) == endpoints_of() == ["127.0.0.1:2379"]
+
+
+def test_a_domain_without_usable_records_does_not_lead_to_the_default_endpoint(monkeypatch):
+    monkeypatch.setattr(discovery, "find_endpoints", lambda *_, **__: [])
+    with pytest.raises(Exit, match="list no endpoint with TLS"):
+        endpoints_of("--discovery-srv=x.test")
+
+    assert endpoints_of("--discovery-srv=x.test", "--endpoints=a:1") == ["a:1"]
