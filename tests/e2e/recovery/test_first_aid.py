@@ -100,7 +100,7 @@ def rescue(data_dir: Path, *flags: str) -> tuple[Values, list[str]]:
             for record, stored in items:
                 if is_tombstone(record):
                     values.pop(key_of(stored), None)
-                else:
+                elif stored:  # the mark of the bump is empty
                     kv = KeyValue.FromString(stored)
                     values[kv.key] = kv.value
     return values, [line for line in done.stderr.splitlines() if line.startswith("MISSING")]
