@@ -107,318 +107,444 @@ def unexpected(error: Exception) -> EtcdError:
 
 
 class EmptyKey(InvalidRequest):
+    """A request has an empty key."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: key is not provided"
 
 
 class KeyNotFound(EtcdError):
+    """A put that keeps the value or the lease of a key names a key that does not exist."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: key not found"
 
 
 class ValueProvided(InvalidRequest):
+    """A put has a value, although it asks to keep the present one."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: value is provided"
 
 
 class LeaseProvided(InvalidRequest):
+    """A put has a lease, although it asks to keep the present one."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: lease is provided"
 
 
 class TooManyOps(InvalidRequest):
+    """A transaction has more conditions or operations than the member's `--max-txn-ops`."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: too many operations in txn request"
 
 
 class DuplicateKey(InvalidRequest):
+    """One branch of a transaction writes the same key twice."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: duplicate key given in txn request"
 
 
 class InvalidClientAPIVersion(InvalidRequest):
+    """The API version in the request's metadata is not valid text."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: invalid client api version"
 
 
 class InvalidSortOption(InvalidRequest):
+    """A range has an unknown sort order or sort target."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: invalid sort option"
 
 
 class Compacted(EtcdError):
+    """The revision is older than the last compaction. Read the keys again, at the present revision."""
+
     code = OUT_OF_RANGE
     text = "etcdserver: mvcc: required revision has been compacted"
     revision = 0  # the oldest one that is left; known only to watches
 
 
 class FutureRev(EtcdError):
+    """The revision is newer than that of the cluster."""
+
     code = OUT_OF_RANGE
     text = "etcdserver: mvcc: required revision is a future revision"
 
 
 class NoSpace(EtcdError):
+    """The store has reached its quota. Compact, defragment, and disarm the alarm."""
+
     code = RESOURCE_EXHAUSTED
     text = "etcdserver: mvcc: database space exceeded"
 
 
 class LeaseNotFound(EtcdError):
+    """The lease has expired, was revoked, or never existed."""
+
     code = NOT_FOUND
     text = "etcdserver: requested lease not found"
 
 
 class LeaseExist(EtcdError):
+    """A grant asks for the ID of a lease that exists."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: lease already exists"
 
 
 class LeaseTTLTooLarge(InvalidRequest):
+    """A grant asks for more than 9,000,000,000 seconds."""
+
     code = OUT_OF_RANGE
     text = "etcdserver: too large lease TTL"
 
 
 class WatchCanceled(EtcdError):
+    """The member has ended the watch."""
+
     code = CANCELED
     text = "etcdserver: watch canceled"
 
 
 class MemberExist(EtcdError):
+    """A new member would get the ID of a present one."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: member ID already exist"
 
 
 class PeerURLExist(EtcdError):
+    """Another member has one of these peer URLs."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: Peer URLs already exists"
 
 
 class MemberNotEnoughStarted(EtcdError):
+    """After this change of the membership, the started members would be no quorum."""
+
     # etcd maps this error to a value without a gRPC status, so clients get code Unknown.
     code = UNKNOWN
     text = "etcdserver: re-configuration failed due to not enough started members"
 
 
 class MemberBadURLs(InvalidRequest):
+    """A peer URL is not valid."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: given member URLs are invalid"
 
 
 class MemberNotFound(EtcdError):
+    """No member has this ID."""
+
     code = NOT_FOUND
     text = "etcdserver: member not found"
 
 
 class MemberNotLearner(EtcdError):
+    """The member to promote is a voter already."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: can only promote a learner member"
 
 
 class LearnerNotReady(EtcdError):
+    """The learner has not yet caught up with the leader. Promote it later."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: can only promote a learner member which is in sync with leader"
 
 
 class TooManyLearners(EtcdError):
+    """The cluster has as many learners as `--max-learners` allows."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: too many learner members in cluster"
 
 
 class RequestTooLarge(InvalidRequest):
+    """The request exceeds the member's `--max-request-bytes`."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: request is too large"
 
 
 class RequestTooManyRequests(EtcdError):
+    """The member is overloaded, and has refused the request. Repeat it later."""
+
     # etcd maps this error to a value without a gRPC status, so clients get code Unknown.
     code = UNKNOWN
     text = "etcdserver: too many requests"
 
 
 class RootUserNotExist(EtcdError):
+    """Authentication cannot be enabled without the user `root`."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: root user does not exist"
 
 
 class RootRoleNotExist(EtcdError):
+    """Authentication cannot be enabled until the user `root` has the role `root`."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: root user does not have root role"
 
 
 class UserAlreadyExist(EtcdError):
+    """A user with this name exists."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: user name already exists"
 
 
 class UserEmpty(AuthError):
+    """Authentication is on and the request has no login, or a new user has no name."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: user name is empty"
 
 
 class UserNotFound(EtcdError):
+    """No user has this name."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: user name not found"
 
 
 class RoleAlreadyExist(EtcdError):
+    """A role with this name exists."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: role name already exists"
 
 
 class RoleNotFound(EtcdError):
+    """No role has this name."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: role name not found"
 
 
 class RoleEmpty(InvalidRequest):
+    """A new role has no name."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: role name is empty"
 
 
 class AuthFailed(AuthError):
+    """The user does not exist, or the password is wrong."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: authentication failed, invalid user ID or password"
 
 
 class PermissionNotGiven(InvalidRequest):
+    """A grant names no permission."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: permission not given"
 
 
 class PermissionDenied(AuthError):
+    """The user's roles do not allow the request."""
+
     code = PERMISSION_DENIED
     text = "etcdserver: permission denied"
 
 
 class RoleNotGranted(EtcdError):
+    """The role to revoke is not one of the user's roles."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: role is not granted to the user"
 
 
 class PermissionNotGranted(EtcdError):
+    """The permission to revoke is not one of the role's permissions."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: permission is not granted to the role"
 
 
 class AuthNotEnabled(EtcdError):
+    """A login was sent, but authentication is off."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: authentication is not enabled"
 
 
 class InvalidAuthToken(AuthError):
+    """The token has expired, or the member does not know it. The client logs in again by itself."""
+
     code = UNAUTHENTICATED
     text = "etcdserver: invalid auth token"
 
 
 class InvalidAuthMgmt(InvalidRequest):
+    """A change of users or roles is not allowed, such as the deletion of `root` while authentication is on."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: invalid auth management"
 
 
 class AuthOldRevision(AuthError):
+    """Users or roles have changed since the login. The client logs in again by itself."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: revision of auth store is old"
 
 
 class NoLeader(EtcdError):
+    """The member knows no leader: there is an election, or no quorum."""
+
     code = UNAVAILABLE
     text = "etcdserver: no leader"
 
 
 class NotLeader(EtcdError):
+    """Only the leader takes this request."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: not leader"
 
 
 class LeaderChanged(EtcdError):
+    """The leader has changed during a read. Repeat the read."""
+
     code = UNAVAILABLE
     text = "etcdserver: leader changed"
 
 
 class NotCapable(EtcdError):
+    """The cluster's version is not yet known, or does not support the request."""
+
     code = UNAVAILABLE
     text = "etcdserver: not capable"
 
 
 class Stopped(PossiblyApplied):
+    """The member stopped before it had the result."""
+
     code = UNAVAILABLE
     text = "etcdserver: server stopped"
 
 
 class Timeout(PossiblyApplied):
+    """The member did not get the result in time."""
+
     code = UNAVAILABLE
     text = "etcdserver: request timed out"
 
 
 class TimeoutDueToLeaderFail(PossiblyApplied):
+    """The member did not get the result in time, and there was an election meanwhile."""
+
     code = UNAVAILABLE
     text = "etcdserver: request timed out, possibly due to previous leader failure"
 
 
 class TimeoutDueToConnectionLost(PossiblyApplied):
+    """The member did not get the result in time, and has lost a connection to its peers."""
+
     code = UNAVAILABLE
     text = "etcdserver: request timed out, possibly due to connection lost"
 
 
 class TimeoutWaitAppliedIndex(EtcdError):
+    """The member is too far behind the leader to answer in time."""
+
     code = UNAVAILABLE
     text = "etcdserver: request timed out, waiting for the applied index took too long"
 
 
 class Unhealthy(EtcdError):
+    """A change of the membership was refused, because not enough members are connected."""
+
     code = UNAVAILABLE
     text = "etcdserver: unhealthy cluster"
 
 
 class Corrupt(EtcdError):
+    """The alarm CORRUPT is set: the members' data differ."""
+
     code = DATA_LOSS
     text = "etcdserver: corrupt cluster"
 
 
 class BadLeaderTransferee(EtcdError):
+    """The new leader is not a voting member."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: bad leader transferee"
 
 
 class WrongDowngradeVersionFormat(InvalidRequest):
+    """The target of a downgrade is not a version."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: wrong downgrade target version format"
 
 
 class InvalidDowngradeTargetVersion(InvalidRequest):
+    """The target of a downgrade is not the minor version before that of the cluster."""
+
     code = INVALID_ARGUMENT
     text = "etcdserver: invalid downgrade target version"
 
 
 class ClusterVersionUnavailable(EtcdError):
+    """A downgrade needs the cluster's version, which is not yet decided."""
+
     code = UNAVAILABLE
     text = "etcdserver: cluster version not found during downgrade"
 
 
 class DowngradeInProcess(EtcdError):
+    """A downgrade is enabled already."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: cluster has a downgrade job in progress"
 
 
 class NoInflightDowngrade(EtcdError):
+    """There is no downgrade to cancel."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: no inflight downgrade job"
 
 
 class Canceled(PossiblyApplied):
+    """The request was cancelled before the member had the result."""
+
     code = CANCELED
     text = "etcdserver: request canceled"
 
 
 class DeadlineExceeded(PossiblyApplied):
+    """The request's deadline passed before the member had the result."""
+
     code = DEADLINE_EXCEEDED
     text = "etcdserver: context deadline exceeded"
 
 
 class ClusterIDMismatch(EtcdError):
+    """The request is meant for another cluster."""
+
     code = FAILED_PRECONDITION
     text = "etcdserver: cluster ID mismatch"
 
 
 class NotSupportedForLearner(EtcdError):
+    """A learner serves only its status and serializable reads. Ask a voter."""
+
     code = UNAVAILABLE
     text = "etcdserver: rpc not supported for learner"

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from datetime import timedelta
+from math import ceil
 from typing import TypeAlias
+
+from etcdkit.client.space import to_number
 
 # A number is seconds.
 Duration: TypeAlias = float | timedelta
@@ -20,3 +23,21 @@ def to_seconds(duration: Duration, what: str) -> float:
     if not duration >= 0:  # also true for NaN
         raise ValueError(f"{what} must be zero seconds or more, not {duration}")
     return float(duration)
+
+
+def to_timeout(timeout: Duration | None) -> float | None:
+    """None is no limit. A negative timeout is no error, because callers compute it from a deadline."""
+    if isinstance(timeout, timedelta):
+        return max(timeout.total_seconds(), 0.0)
+    if timeout is not None and not hasattr(timeout, "__float__"):
+        raise TypeError(f"timeout must be a number of seconds, a timedelta or None, not {type(timeout).__name__}")
+    return timeout
+
+
+def to_ttl(ttl: Ttl) -> int:
+    """A timedelta is rounded up, so that a lease never ends earlier than its holder has asked."""
+    if isinstance(ttl, timedelta):
+        return ceil(to_seconds(ttl, "ttl"))
+    if ttl is None:
+        raise TypeError("ttl must be a number of seconds, not None: no lease is endless")
+    return to_number(ttl, "ttl")

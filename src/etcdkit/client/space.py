@@ -25,12 +25,6 @@ def to_number(number: int, what: str) -> int:
     return number
 
 
-def to_ttl(ttl: int | None) -> int:
-    if ttl is None:
-        raise TypeError("ttl must be a number of seconds, not None: no lease is endless")
-    return to_number(ttl, "ttl")
-
-
 class Space:
     """Converts keys between the caller and the cluster."""
 

@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
+from os import PathLike, fspath
 from typing import TYPE_CHECKING, overload  # async only
 from weakref import WeakValueDictionary
 
@@ -42,13 +43,14 @@ from etcdkit.client.aio.store import borrow_rpc
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.core.failure import explain
+from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.keys.folders import FolderReader
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import Default, Options, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
-from etcdkit.client.space import Text, to_bytes, to_number, to_ttl
+from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.values import Event, FolderEntry, KeyValue, Order
 from etcdkit.client.writes import GRANT, REVOKE, is_write
 from etcdkit.pb import rpc_pb2 as rpc
@@ -73,13 +75,13 @@ class AsyncClient:
         *,
         user: Text = "",
         password: Text = "",
-        ca: str = "",
-        cert: str = "",
-        key: str = "",
+        ca: str | PathLike[str] = "",
+        cert: str | PathLike[str] = "",
+        key: str | PathLike[str] = "",
         key_password: Text | None = None,
         ssl_context: ssl.SSLContext | None = None,
         namespace: Text = "",
-        timeout: float | None | Default = Default.AUTO,
+        timeout: Duration | None | Default = Default.AUTO,
         discovery_srv: str = "",
         discovery_srv_name: str = "",
         insecure_discovery: bool | Default = Default.AUTO,
@@ -106,13 +108,13 @@ class AsyncClient:
             endpoints,
             user=user,
             password=password,
-            ca=ca,
-            cert=cert,
-            key=key,
+            ca=fspath(ca or ""),
+            cert=fspath(cert or ""),
+            key=fspath(key or ""),
             key_password=key_password,
             ssl_context=ssl_context,
             namespace=namespace,
-            timeout=timeout,
+            timeout=timeout if timeout is Default.AUTO else to_timeout(timeout),
             discovery_srv=discovery_srv,
             discovery_srv_name=discovery_srv_name,
             insecure_discovery=insecure_discovery,
@@ -175,7 +177,7 @@ class AsyncClient:
     # -- keys
 
     async def get(
-        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: float | None = USE_DEFAULT
+        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: Duration | None = USE_DEFAULT
     ) -> KeyValue | None:
         """Return a key, or None if it does not exist.
 
@@ -203,7 +205,7 @@ class AsyncClient:
         revision: int = 0,
         keys_only: bool = False,
         page: int = PAGE_KEYS,
-        timeout: float | None = USE_DEFAULT,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> AsyncIterator[KeyValue]:
         """Yield all keys that begin with `prefix`, in their order, as they were at one revision.
 
@@ -232,7 +234,9 @@ class AsyncClient:
             for kv in answer.kvs:
                 yield self.space.kv(kv)
 
-    async def read_all(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
+    async def read_all(
+        self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT
+    ) -> tuple[int, list[KeyValue]]:
         """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.
 
         ```python
@@ -243,7 +247,7 @@ class AsyncClient:
         return await read_prefix(AsyncScope(self), prefix, timeout=timeout)
 
     async def children(
-        self, prefix: Text = "", *, separator: Text = "/", timeout: float | None = USE_DEFAULT
+        self, prefix: Text = "", *, separator: Text = "/", timeout: Duration | None = USE_DEFAULT
     ) -> AsyncIterator[FolderEntry]:
         """Yield the keys and folders right below `prefix`, in their order, as they were at one revision.
 
@@ -259,7 +263,7 @@ class AsyncClient:
             for entry in part:
                 yield FolderEntry(entry.name.removeprefix(self.space.namespace), entry.is_folder)
 
-    def history(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> AsyncKeyHistory:
+    def history(self, key: Text, *, timeout: Duration | None = USE_DEFAULT) -> AsyncKeyHistory:
         """Return the versions of a key, the newest first, back to its creation or to a compaction.
 
         ```python
@@ -271,7 +275,7 @@ class AsyncClient:
         """
         return AsyncKeyHistory(partial(self.call, timeout=timeout), self.space, self.space.key(key))
 
-    async def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
+    async def count(self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
 
         ```python
@@ -289,8 +293,8 @@ class AsyncClient:
         value: Text,
         *,
         lease: AsyncLease | int = 0,
-        ttl: int | None = None,
-        timeout: float | None = USE_DEFAULT,
+        ttl: Ttl | None = None,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> int:
         """Write a key; return the revision of the write.
 
@@ -314,8 +318,8 @@ class AsyncClient:
         value: Text,
         *,
         lease: AsyncLease | int = 0,
-        ttl: int | None = None,
-        timeout: float | None = USE_DEFAULT,
+        ttl: Ttl | None = None,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> int | None:
         """Write a key that must not exist yet; return the revision, or None if it exists. `ttl` is as in `put`.
 
@@ -333,7 +337,7 @@ class AsyncClient:
             await own_lease.revoke()
         return revision
 
-    async def replace(self, found: KeyValue, value: Text, *, timeout: float | None = USE_DEFAULT) -> int | None:
+    async def replace(self, found: KeyValue, value: Text, *, timeout: Duration | None = USE_DEFAULT) -> int | None:
         """Write a key unless it has changed since it was read; return the revision, or None if it has changed.
 
         ```python
@@ -357,7 +361,7 @@ class AsyncClient:
         change: Callable[[KeyValue | None], AsyncOutcome[Text]],
         *,
         when: Condition | None = None,
-        timeout: float | None = USE_DEFAULT,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> KeyValue:
         """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
 
@@ -376,12 +380,16 @@ class AsyncClient:
     # async only
     @overload
     async def transact(
-        self, work: Callable[[AsyncStm], Awaitable[Value]], *, when: Condition | None = ..., timeout: float | None = ...
+        self,
+        work: Callable[[AsyncStm], Awaitable[Value]],
+        *,
+        when: Condition | None = ...,
+        timeout: Duration | None = ...,
     ) -> Value: ...
 
     @overload
     async def transact(
-        self, work: Callable[[AsyncStm], Value], *, when: Condition | None = ..., timeout: float | None = ...
+        self, work: Callable[[AsyncStm], Value], *, when: Condition | None = ..., timeout: Duration | None = ...
     ) -> Value: ...
 
     # end
@@ -390,7 +398,7 @@ class AsyncClient:
         work: Callable[[AsyncStm], AsyncOutcome[Value]],
         *,
         when: Condition | None = None,
-        timeout: float | None = USE_DEFAULT,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> Value:
         """Run a function that reads and writes any keys as one transaction; return its result.
 
@@ -410,7 +418,7 @@ class AsyncClient:
         """
         return await run_transaction(AsyncScope(self), work, when, timeout)
 
-    async def delete(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> bool:
+    async def delete(self, key: Text, *, timeout: Duration | None = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.
 
         ```python
@@ -421,7 +429,7 @@ class AsyncClient:
         answer = await self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted > 0
 
-    async def delete_prefix(self, prefix: Text, *, timeout: float | None = USE_DEFAULT) -> int:
+    async def delete_prefix(self, prefix: Text, *, timeout: Duration | None = USE_DEFAULT) -> int:
         """Delete all keys that begin with `prefix`; return how many there were.
 
         ```python
@@ -434,7 +442,7 @@ class AsyncClient:
         return answer.deleted
 
     async def remove(
-        self, key: Text | None = None, *, prefix: Text | None = None, timeout: float | None = USE_DEFAULT
+        self, key: Text | None = None, *, prefix: Text | None = None, timeout: Duration | None = USE_DEFAULT
     ) -> int:
         """Delete a key, or all that begin with `prefix`; return the revision of that, as `put` does.
 
@@ -458,7 +466,7 @@ class AsyncClient:
 
     # -- leases without a block
 
-    async def grant_lease(self, ttl: int, *, timeout: float | None = USE_DEFAULT) -> int:
+    async def grant_lease(self, ttl: Ttl, *, timeout: Duration | None = USE_DEFAULT) -> int:
         """Return the id of a new lease that nothing renews: it ends after so many seconds, with its keys.
 
         ```python
@@ -468,7 +476,7 @@ class AsyncClient:
         """
         return (await self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_ttl(ttl)), timeout=timeout)).ID
 
-    async def renew_lease(self, lease: AsyncLease | int, *, timeout: float | None = USE_DEFAULT) -> int:
+    async def renew_lease(self, lease: AsyncLease | int, *, timeout: Duration | None = USE_DEFAULT) -> int:
         """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.
 
         ```python
@@ -476,11 +484,11 @@ class AsyncClient:
         ```
         """
         try:
-            return (await borrow_rpc(self).lease.keep_alive_once(lease_id(lease), timeout=timeout)).TTL
+            return (await borrow_rpc(self).lease.keep_alive_once(lease_id(lease), timeout=to_timeout(timeout))).TTL
         except EtcdError as error:
             raise explain(error) from None
 
-    async def lease_time_left(self, lease: AsyncLease | int, *, timeout: float | None = USE_DEFAULT) -> int | None:
+    async def lease_time_left(self, lease: AsyncLease | int, *, timeout: Duration | None = USE_DEFAULT) -> int | None:
         """Return the whole seconds that a lease has left; None if it has ended.
 
         ```python
@@ -491,7 +499,7 @@ class AsyncClient:
         answer = await self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
         return answer.TTL if answer.TTL >= 0 else None
 
-    async def revoke_lease(self, lease: AsyncLease | int, *, timeout: float | None = USE_DEFAULT) -> None:
+    async def revoke_lease(self, lease: AsyncLease | int, *, timeout: Duration | None = USE_DEFAULT) -> None:
         """End a lease now, and delete its keys. It may have ended already.
 
         ```python
@@ -525,7 +533,7 @@ class AsyncClient:
         request = watch_request(first, range_end=end, start_revision=to_number(since or 0, "since"), prev_kv=previous)
         return AsyncWatch(self.open_watch(request), self.space, self)
 
-    def lease(self, ttl: int = 10) -> AsyncLease:
+    def lease(self, ttl: Ttl = 10) -> AsyncLease:
         """Return a lease of so many seconds, which is renewed while its block runs.
 
         ```python
@@ -535,7 +543,7 @@ class AsyncClient:
         """
         return AsyncLease(self, ttl)
 
-    def lock(self, name: Text, *, ttl: int = 10, timeout: float | None = None) -> AsyncLock:
+    def lock(self, name: Text, *, ttl: Ttl = 10, timeout: Duration | None = None) -> AsyncLock:
         """Return a lock. Its block begins when the lock is free; after `timeout` seconds TimeoutError is raised.
 
         ```python
@@ -545,7 +553,7 @@ class AsyncClient:
         """
         return AsyncLock(self, name, ttl, timeout)
 
-    def semaphore(self, name: Text, limit: int, *, ttl: int = 10, timeout: float | None = None) -> AsyncSemaphore:
+    def semaphore(self, name: Text, limit: int, *, ttl: Ttl = 10, timeout: Duration | None = None) -> AsyncSemaphore:
         """Return a lock for up to `limit` holders at a time.
 
         ```python
@@ -565,7 +573,7 @@ class AsyncClient:
         """
         return AsyncElection(self, name)
 
-    def register(self, key: Text, value: Text, *, ttl: int = 10) -> AsyncRegistration:
+    def register(self, key: Text, value: Text, *, ttl: Ttl = 10) -> AsyncRegistration:
         """Return a key that exists while its block runs. It is written again if it was lost.
 
         ```python
@@ -575,7 +583,7 @@ class AsyncClient:
         """
         return AsyncRegistration(self, key, value, ttl)
 
-    def queue(self, name: Text, *, ttl: int = 10) -> AsyncJobQueue:
+    def queue(self, name: Text, *, ttl: Ttl = 10) -> AsyncJobQueue:
         """Return a queue of jobs. The job of a taker that has died is given back after `ttl` seconds.
 
         ```python
@@ -585,7 +593,7 @@ class AsyncClient:
             print(job.text)
         ```
         """
-        return AsyncJobQueue(self, name, ttl)
+        return AsyncJobQueue(self, name, to_ttl(ttl))
 
     def mirror(self, prefix: Text, *, on_change: Callable[[list[Event]], object] | None = None) -> AsyncMirror:
         """Return a mapping of all keys that begin with `prefix`, which a watch keeps current in its block.
@@ -624,7 +632,7 @@ class AsyncClient:
     _plain_rpc = rpc  # see `borrow_rpc`
 
     async def call(
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: float | None = USE_DEFAULT
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
     ) -> Answer:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.
 
@@ -636,11 +644,12 @@ class AsyncClient:
         ```
         """
         try:
-            return await self._connections.current((endpoint,) if endpoint else ()).call(target, request, timeout)
+            client = self._connections.current((endpoint,) if endpoint else ())
+            return await client.call(target, request, to_timeout(timeout))
         except EtcdError as error:
             raise explain(error, is_write=is_write(target)) from None
 
-    async def _put_if(self, field: str, revision: int, put: PutRequest, timeout: float | None) -> int | None:
+    async def _put_if(self, field: str, revision: int, put: PutRequest, timeout: Duration | None) -> int | None:
         request = txn_request([compare(field, put.key, "=", revision)], [put])
         answer = await self.call(method.KV_TXN, request, timeout=timeout)
         return answer.header.revision if answer.succeeded else None

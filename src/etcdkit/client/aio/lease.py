@@ -15,11 +15,11 @@ from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag, d
 from etcdkit.client.aio.store import AsyncStore, borrow_rpc
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.failure import CLOSED_REASON, is_transient
+from etcdkit.client.durations import Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT
-from etcdkit.client.space import to_ttl
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -44,7 +44,7 @@ class AsyncLease:
     further block has a new lease, with a new `id` and a new `lost`.
     """
 
-    def __init__(self, client: AsyncStore | AsyncRpcClient, ttl: int, *, is_revoked: bool = True) -> None:
+    def __init__(self, client: AsyncStore | AsyncRpcClient, ttl: Ttl, *, is_revoked: bool = True) -> None:
         self._client = client
         self._keeper = AsyncKeeper(client)
         self._is_revoked = is_revoked

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from typing import Final
 
 from etcdkit.client.aio.store import AsyncStore
+from etcdkit.client.durations import Duration
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import Text
@@ -21,7 +22,7 @@ async def read_pages(
     *,
     page: int = PAGE_KEYS,
     limit: int | None = None,
-    timeout: float | None = USE_DEFAULT,
+    timeout: Duration | None = USE_DEFAULT,
 ) -> AsyncIterator[rpc.RangeResponse]:
     """Yield the answers for up to `limit` keys. Only the order of keys has pages: no other can be continued."""
     has_pages = request.sort_target == rpc.RangeRequest.KEY and page > 0
@@ -41,7 +42,7 @@ async def read_pages(
 
 
 async def read_prefix(
-    client: AsyncStore, prefix: Text, *, revision: int = 0, timeout: float | None = USE_DEFAULT
+    client: AsyncStore, prefix: Text, *, revision: int = 0, timeout: Duration | None = USE_DEFAULT
 ) -> tuple[int, list[KeyValue]]:
     """Return a revision, by default the newest, and the keys as they were then."""
     found: list[KeyValue] = []

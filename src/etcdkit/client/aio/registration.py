@@ -15,6 +15,7 @@ from etcdkit.client.aio.lease import RETRY_SECONDS
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
+from etcdkit.client.durations import Duration, Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
@@ -60,11 +61,11 @@ class AsyncRegistration:
     client has written over it stays until that key is deleted.
     """
 
-    def __init__(self, client: AsyncStore, key: Text, value: Text, ttl: int) -> None:
+    def __init__(self, client: AsyncStore, key: Text, value: Text, ttl: Ttl) -> None:
         self._client = client
         self._key = to_bytes(key)
         self._value = to_bytes(value)
-        self._ttl = ttl
+        self._ttl = to_ttl(ttl)
         self._in_block = threading.Lock()  # never waited for
         self._hold: AsyncRegistrationHold | None = None
         self._keeping: AsyncBackground | None = None
@@ -120,7 +121,7 @@ class AsyncRegistration:
             if self._hold is not None:
                 await self._hold._end()
 
-    async def update(self, value: Text, *, timeout: float | None = USE_DEFAULT) -> None:
+    async def update(self, value: Text, *, timeout: Duration | None = USE_DEFAULT) -> None:
         """Give the key a new value. It is also the one that is written after a loss, even if this call fails.
 
         ```python

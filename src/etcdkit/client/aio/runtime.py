@@ -19,6 +19,7 @@ from weakref import WeakKeyDictionary
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.reprs import describe
+from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.options import Options
 from etcdkit.client.rpc.aio import AsyncLogin, AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
@@ -115,8 +116,8 @@ class AsyncFlag(asyncio.Event):
     def clear(self) -> None:
         self._is_set = False
 
-    async def wait(self, timeout: float | None = None) -> bool:  # type: ignore[override]  # as in threading.Event
-        return await self.wait_for(timeout)
+    async def wait(self, timeout: Duration | None = None) -> bool:  # type: ignore[override]  # as in threading.Event
+        return await self.wait_for(to_timeout(timeout))
 
     async def wait_for(self, seconds: float | None) -> bool:
         """Wait at most that long (None: no limit); return whether it is set."""

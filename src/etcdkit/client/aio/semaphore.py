@@ -11,6 +11,7 @@ from etcdkit.client.aio.places import AsyncPlace
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncFlag, current_caller
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.deadlines import wait_seconds
+from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.operations import Condition
 from etcdkit.client.space import Text
 
@@ -43,14 +44,14 @@ class AsyncSemaphore:
     If that slot was lost, the end of the block raises LeaseLost.
     """
 
-    def __init__(self, client: AsyncStore, name: Text, limit: int, ttl: int, timeout: float | None) -> None:
+    def __init__(self, client: AsyncStore, name: Text, limit: int, ttl: Ttl, timeout: Duration | None) -> None:
         if not isinstance(limit, int) or limit < 1:
             raise ValueError(f"limit is a number of holders, at least 1; not {limit!r}")
         self._client = client
         self._name = client.space.key(name)
         self._limit = limit
-        self._ttl = ttl
-        self._timeout = timeout
+        self._ttl = to_ttl(ttl)
+        self._timeout = to_timeout(timeout)
         self._guard = threading.RLock()  # never held while waiting; reentrant for signal handlers
         self._of_blocks: list[AsyncSlot] = []
         self._acquired: list[AsyncSlot] = []
@@ -78,7 +79,7 @@ class AsyncSemaphore:
         # Only the frame tells which block ends: those of generators end in any order, and in any thread.
         await self._give(self._of_blocks, sys._getframe(1), reports_loss=kind is None)
 
-    async def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+    async def acquire(self, blocking: bool = True, timeout: Duration | None = None) -> bool:
         """Wait for a slot; return whether it was taken. Without `timeout`, that of `client.semaphore` applies.
 
         ```python
@@ -87,7 +88,7 @@ class AsyncSemaphore:
         ```
         """
         try:
-            await self._take(self._acquired, wait_seconds(blocking, timeout, self._timeout))
+            await self._take(self._acquired, wait_seconds(blocking, to_timeout(timeout), self._timeout))
         except TimeoutError:
             return False
         return True

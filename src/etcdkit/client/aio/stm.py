@@ -17,6 +17,7 @@ from etcdkit.client.aio.runtime import AsyncOutcome, Value, resolve, sleep
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.errors import Conflict, LeaseLost
 from etcdkit.client.operations import Condition, IsHeld, delete, lease_id, mod, put
 from etcdkit.client.rpc import method
@@ -37,7 +38,8 @@ REQUEST_SECONDS_MIN: Final = 2.0
 class AsyncAttempts:
     """The attempts of one call. Its own `timeout` covers them all; the client's covers each request."""
 
-    def __init__(self, timeout: float | None) -> None:
+    def __init__(self, timeout: Duration | None) -> None:
+        timeout = to_timeout(timeout)
         self._has_default = timeout == USE_DEFAULT
         self._deadline = None if self._has_default else deadline_after(timeout)
         self._least_seconds = min(timeout or 0.0, REQUEST_SECONDS_MIN)
@@ -143,7 +145,10 @@ class AsyncStm:
 
 
 async def run_transaction(
-    client: AsyncStore, work: Callable[[AsyncStm], AsyncOutcome[Value]], when: Condition | None, timeout: float | None
+    client: AsyncStore,
+    work: Callable[[AsyncStm], AsyncOutcome[Value]],
+    when: Condition | None,
+    timeout: Duration | None,
 ) -> Value:
     """See `AsyncClient.transact`."""
     attempts = AsyncAttempts(timeout)
@@ -168,7 +173,7 @@ async def update_key(
     key: Text,
     change: Callable[[KeyValue | None], AsyncOutcome[Text]],
     when: Condition | None,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> KeyValue:
     """See `AsyncClient.update`."""
 

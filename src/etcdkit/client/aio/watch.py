@@ -18,6 +18,7 @@ from etcdkit.client.aio.turns import AsyncTurns
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.errors import Closed
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.client.rpc.method import USE_DEFAULT
@@ -95,7 +96,7 @@ class AsyncWatch:
                 return
             yield event
 
-    async def read(self, timeout: float | None = None) -> Event:
+    async def read(self, timeout: Duration | None = None) -> Event:
         """Return the next change. Raise TimeoutError if none comes in so many seconds, and Closed after `close`.
 
         ```python
@@ -105,6 +106,7 @@ class AsyncWatch:
         ```
         """
         self._check_home()
+        timeout = to_timeout(timeout)
         deadline = deadline_after(timeout)
         ticket, taken = object(), None
         try:

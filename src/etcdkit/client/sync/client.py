@@ -15,6 +15,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from os import PathLike, fspath
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
@@ -23,13 +24,14 @@ from google.protobuf.message import Message
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.core.failure import explain
+from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.keys.folders import FolderReader
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import Default, Options, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
-from etcdkit.client.space import Text, to_bytes, to_number, to_ttl
+from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.sync.auth import Auth
 from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.expiring import OwnLease
@@ -74,13 +76,13 @@ class Client:
         *,
         user: Text = "",
         password: Text = "",
-        ca: str = "",
-        cert: str = "",
-        key: str = "",
+        ca: str | PathLike[str] = "",
+        cert: str | PathLike[str] = "",
+        key: str | PathLike[str] = "",
         key_password: Text | None = None,
         ssl_context: ssl.SSLContext | None = None,
         namespace: Text = "",
-        timeout: float | None | Default = Default.AUTO,
+        timeout: Duration | None | Default = Default.AUTO,
         discovery_srv: str = "",
         discovery_srv_name: str = "",
         insecure_discovery: bool | Default = Default.AUTO,
@@ -107,13 +109,13 @@ class Client:
             endpoints,
             user=user,
             password=password,
-            ca=ca,
-            cert=cert,
-            key=key,
+            ca=fspath(ca or ""),
+            cert=fspath(cert or ""),
+            key=fspath(key or ""),
             key_password=key_password,
             ssl_context=ssl_context,
             namespace=namespace,
-            timeout=timeout,
+            timeout=timeout if timeout is Default.AUTO else to_timeout(timeout),
             discovery_srv=discovery_srv,
             discovery_srv_name=discovery_srv_name,
             insecure_discovery=insecure_discovery,
@@ -173,7 +175,7 @@ class Client:
     # -- keys
 
     def get(
-        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: float | None = USE_DEFAULT
+        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: Duration | None = USE_DEFAULT
     ) -> KeyValue | None:
         """Return a key, or None if it does not exist.
 
@@ -201,7 +203,7 @@ class Client:
         revision: int = 0,
         keys_only: bool = False,
         page: int = PAGE_KEYS,
-        timeout: float | None = USE_DEFAULT,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> Iterator[KeyValue]:
         """Yield all keys that begin with `prefix`, in their order, as they were at one revision.
 
@@ -230,7 +232,7 @@ class Client:
             for kv in answer.kvs:
                 yield self.space.kv(kv)
 
-    def read_all(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
+    def read_all(self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
         """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.
 
         ```python
@@ -241,7 +243,7 @@ class Client:
         return read_prefix(Scope(self), prefix, timeout=timeout)
 
     def children(
-        self, prefix: Text = "", *, separator: Text = "/", timeout: float | None = USE_DEFAULT
+        self, prefix: Text = "", *, separator: Text = "/", timeout: Duration | None = USE_DEFAULT
     ) -> Iterator[FolderEntry]:
         """Yield the keys and folders right below `prefix`, in their order, as they were at one revision.
 
@@ -257,7 +259,7 @@ class Client:
             for entry in part:
                 yield FolderEntry(entry.name.removeprefix(self.space.namespace), entry.is_folder)
 
-    def history(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> KeyHistory:
+    def history(self, key: Text, *, timeout: Duration | None = USE_DEFAULT) -> KeyHistory:
         """Return the versions of a key, the newest first, back to its creation or to a compaction.
 
         ```python
@@ -269,7 +271,7 @@ class Client:
         """
         return KeyHistory(partial(self.call, timeout=timeout), self.space, self.space.key(key))
 
-    def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
+    def count(self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
 
         ```python
@@ -287,8 +289,8 @@ class Client:
         value: Text,
         *,
         lease: Lease | int = 0,
-        ttl: int | None = None,
-        timeout: float | None = USE_DEFAULT,
+        ttl: Ttl | None = None,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> int:
         """Write a key; return the revision of the write.
 
@@ -312,8 +314,8 @@ class Client:
         value: Text,
         *,
         lease: Lease | int = 0,
-        ttl: int | None = None,
-        timeout: float | None = USE_DEFAULT,
+        ttl: Ttl | None = None,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> int | None:
         """Write a key that must not exist yet; return the revision, or None if it exists. `ttl` is as in `put`.
 
@@ -331,7 +333,7 @@ class Client:
             own_lease.revoke()
         return revision
 
-    def replace(self, found: KeyValue, value: Text, *, timeout: float | None = USE_DEFAULT) -> int | None:
+    def replace(self, found: KeyValue, value: Text, *, timeout: Duration | None = USE_DEFAULT) -> int | None:
         """Write a key unless it has changed since it was read; return the revision, or None if it has changed.
 
         ```python
@@ -355,7 +357,7 @@ class Client:
         change: Callable[[KeyValue | None], Outcome[Text]],
         *,
         when: Condition | None = None,
-        timeout: float | None = USE_DEFAULT,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> KeyValue:
         """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
 
@@ -376,7 +378,7 @@ class Client:
         work: Callable[[Stm], Outcome[Value]],
         *,
         when: Condition | None = None,
-        timeout: float | None = USE_DEFAULT,
+        timeout: Duration | None = USE_DEFAULT,
     ) -> Value:
         """Run a function that reads and writes any keys as one transaction; return its result.
 
@@ -396,7 +398,7 @@ class Client:
         """
         return run_transaction(Scope(self), work, when, timeout)
 
-    def delete(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> bool:
+    def delete(self, key: Text, *, timeout: Duration | None = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.
 
         ```python
@@ -407,7 +409,7 @@ class Client:
         answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted > 0
 
-    def delete_prefix(self, prefix: Text, *, timeout: float | None = USE_DEFAULT) -> int:
+    def delete_prefix(self, prefix: Text, *, timeout: Duration | None = USE_DEFAULT) -> int:
         """Delete all keys that begin with `prefix`; return how many there were.
 
         ```python
@@ -420,7 +422,7 @@ class Client:
         return answer.deleted
 
     def remove(
-        self, key: Text | None = None, *, prefix: Text | None = None, timeout: float | None = USE_DEFAULT
+        self, key: Text | None = None, *, prefix: Text | None = None, timeout: Duration | None = USE_DEFAULT
     ) -> int:
         """Delete a key, or all that begin with `prefix`; return the revision of that, as `put` does.
 
@@ -444,7 +446,7 @@ class Client:
 
     # -- leases without a block
 
-    def grant_lease(self, ttl: int, *, timeout: float | None = USE_DEFAULT) -> int:
+    def grant_lease(self, ttl: Ttl, *, timeout: Duration | None = USE_DEFAULT) -> int:
         """Return the id of a new lease that nothing renews: it ends after so many seconds, with its keys.
 
         ```python
@@ -454,7 +456,7 @@ class Client:
         """
         return (self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_ttl(ttl)), timeout=timeout)).ID
 
-    def renew_lease(self, lease: Lease | int, *, timeout: float | None = USE_DEFAULT) -> int:
+    def renew_lease(self, lease: Lease | int, *, timeout: Duration | None = USE_DEFAULT) -> int:
         """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.
 
         ```python
@@ -462,11 +464,11 @@ class Client:
         ```
         """
         try:
-            return (borrow_rpc(self).lease.keep_alive_once(lease_id(lease), timeout=timeout)).TTL
+            return (borrow_rpc(self).lease.keep_alive_once(lease_id(lease), timeout=to_timeout(timeout))).TTL
         except EtcdError as error:
             raise explain(error) from None
 
-    def lease_time_left(self, lease: Lease | int, *, timeout: float | None = USE_DEFAULT) -> int | None:
+    def lease_time_left(self, lease: Lease | int, *, timeout: Duration | None = USE_DEFAULT) -> int | None:
         """Return the whole seconds that a lease has left; None if it has ended.
 
         ```python
@@ -477,7 +479,7 @@ class Client:
         answer = self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
         return answer.TTL if answer.TTL >= 0 else None
 
-    def revoke_lease(self, lease: Lease | int, *, timeout: float | None = USE_DEFAULT) -> None:
+    def revoke_lease(self, lease: Lease | int, *, timeout: Duration | None = USE_DEFAULT) -> None:
         """End a lease now, and delete its keys. It may have ended already.
 
         ```python
@@ -511,7 +513,7 @@ class Client:
         request = watch_request(first, range_end=end, start_revision=to_number(since or 0, "since"), prev_kv=previous)
         return Watch(self.open_watch(request), self.space, self)
 
-    def lease(self, ttl: int = 10) -> Lease:
+    def lease(self, ttl: Ttl = 10) -> Lease:
         """Return a lease of so many seconds, which is renewed while its block runs.
 
         ```python
@@ -521,7 +523,7 @@ class Client:
         """
         return Lease(self, ttl)
 
-    def lock(self, name: Text, *, ttl: int = 10, timeout: float | None = None) -> Lock:
+    def lock(self, name: Text, *, ttl: Ttl = 10, timeout: Duration | None = None) -> Lock:
         """Return a lock. Its block begins when the lock is free; after `timeout` seconds TimeoutError is raised.
 
         ```python
@@ -531,7 +533,7 @@ class Client:
         """
         return Lock(self, name, ttl, timeout)
 
-    def semaphore(self, name: Text, limit: int, *, ttl: int = 10, timeout: float | None = None) -> Semaphore:
+    def semaphore(self, name: Text, limit: int, *, ttl: Ttl = 10, timeout: Duration | None = None) -> Semaphore:
         """Return a lock for up to `limit` holders at a time.
 
         ```python
@@ -551,7 +553,7 @@ class Client:
         """
         return Election(self, name)
 
-    def register(self, key: Text, value: Text, *, ttl: int = 10) -> Registration:
+    def register(self, key: Text, value: Text, *, ttl: Ttl = 10) -> Registration:
         """Return a key that exists while its block runs. It is written again if it was lost.
 
         ```python
@@ -561,7 +563,7 @@ class Client:
         """
         return Registration(self, key, value, ttl)
 
-    def queue(self, name: Text, *, ttl: int = 10) -> JobQueue:
+    def queue(self, name: Text, *, ttl: Ttl = 10) -> JobQueue:
         """Return a queue of jobs. The job of a taker that has died is given back after `ttl` seconds.
 
         ```python
@@ -571,7 +573,7 @@ class Client:
             print(job.text)
         ```
         """
-        return JobQueue(self, name, ttl)
+        return JobQueue(self, name, to_ttl(ttl))
 
     def mirror(self, prefix: Text, *, on_change: Callable[[list[Event]], object] | None = None) -> Mirror:
         """Return a mapping of all keys that begin with `prefix`, which a watch keeps current in its block.
@@ -607,7 +609,7 @@ class Client:
     _plain_rpc = rpc  # see `borrow_rpc`
 
     def call(
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: float | None = USE_DEFAULT
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
     ) -> Answer:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.
 
@@ -619,11 +621,12 @@ class Client:
         ```
         """
         try:
-            return self._connections.current((endpoint,) if endpoint else ()).call(target, request, timeout)
+            client = self._connections.current((endpoint,) if endpoint else ())
+            return client.call(target, request, to_timeout(timeout))
         except EtcdError as error:
             raise explain(error, is_write=is_write(target)) from None
 
-    def _put_if(self, field: str, revision: int, put: PutRequest, timeout: float | None) -> int | None:
+    def _put_if(self, field: str, revision: int, put: PutRequest, timeout: Duration | None) -> int | None:
         request = txn_request([compare(field, put.key, "=", revision)], [put])
         answer = self.call(method.KV_TXN, request, timeout=timeout)
         return answer.header.revision if answer.succeeded else None

@@ -11,9 +11,9 @@ from contextlib import suppress
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, EtcdError, PossiblyApplied
 from etcdkit.client.core.failure import explain
+from etcdkit.client.durations import Ttl, to_ttl
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, txn_request
-from etcdkit.client.space import to_number
 from etcdkit.client.sync.keys import SendRequest
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
@@ -22,14 +22,14 @@ from etcdkit.pb import rpc_pb2 as rpc
 class OwnLease:
     """Attaches a new lease to a put, which the block then sends."""
 
-    def __init__(self, send: SendRequest, put: rpc.PutRequest, ttl: int) -> None:
+    def __init__(self, send: SendRequest, put: rpc.PutRequest, ttl: Ttl) -> None:
         if put.lease:
             raise ValueError("give either a ttl or a lease")
-        if to_number(ttl, "ttl") < 1:
+        self._ttl = to_ttl(ttl)
+        if self._ttl < 1:
             raise ValueError(f"ttl must be at least 1 second, not {ttl}")
         self._send = send
         self._put = put
-        self._ttl = ttl
 
     def __enter__(self) -> OwnLease:
         self._put.lease = (self._send(GRANT, rpc.LeaseGrantRequest(TTL=self._ttl))).ID

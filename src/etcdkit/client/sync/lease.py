@@ -12,11 +12,11 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.reprs import describe
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.failure import CLOSED_REASON, is_transient
+from etcdkit.client.durations import Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT
-from etcdkit.client.space import to_ttl
 from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lifecycle import END_SECONDS
 from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, detach, shielded, sleep
@@ -45,7 +45,7 @@ class Lease:
     further block has a new lease, with a new `id` and a new `lost`.
     """
 
-    def __init__(self, client: Store | RpcClient, ttl: int, *, is_revoked: bool = True) -> None:
+    def __init__(self, client: Store | RpcClient, ttl: Ttl, *, is_revoked: bool = True) -> None:
         self._client = client
         self._keeper = Keeper(client)
         self._is_revoked = is_revoked

@@ -13,6 +13,7 @@ from typing import Self
 
 from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import deadline_after, seconds_until, wait_seconds
+from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Condition
 from etcdkit.client.rpc import method
@@ -44,11 +45,11 @@ class Lock:
     Then the end of the block raises LeaseLost, unless the block has raised an exception of its own.
     """
 
-    def __init__(self, client: Store, name: Text, ttl: int, timeout: float | None, value: Text = b"") -> None:
+    def __init__(self, client: Store, name: Text, ttl: Ttl, timeout: Duration | None, value: Text = b"") -> None:
         self._client = client
         self._name = client.space.key(name)
-        self._ttl = ttl
-        self._timeout = timeout
+        self._ttl = to_ttl(ttl)
+        self._timeout = to_timeout(timeout)
         self._value = to_bytes(value)
         self._hold = self._new_hold()
         self._is_fresh = True  # `_hold` has not begun; its `lost` may have been handed out already
@@ -94,7 +95,7 @@ class Lock:
         finally:
             self.release()
 
-    def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+    def acquire(self, blocking: bool = True, timeout: Duration | None = None) -> bool:
         """Wait for the lock; return whether it was taken. Without `timeout`, that of `client.lock` applies.
 
         ```python
@@ -104,7 +105,7 @@ class Lock:
         ```
         """
         try:
-            self._acquire(wait_seconds(blocking, timeout, self._timeout))
+            self._acquire(wait_seconds(blocking, to_timeout(timeout), self._timeout))
         except TimeoutError:
             return False
         return True
@@ -213,7 +214,7 @@ class Election:
     def __repr__(self) -> str:
         return describe(self, name=to_bytes(self._name))
 
-    def campaign(self, value: Text, *, ttl: int = 10, timeout: float | None = None) -> Leadership:
+    def campaign(self, value: Text, *, ttl: Ttl = 10, timeout: Duration | None = None) -> Leadership:
         """Return the leadership: its block begins when this candidate leads, and ends it.
 
         ```python

@@ -15,6 +15,7 @@ from etcdkit.base.files import open_private
 from etcdkit.base.reprs import describe
 from etcdkit.client.core.attempts import leader_endpoints
 from etcdkit.client.core.failure import explain
+from etcdkit.client.durations import Duration
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT
@@ -73,7 +74,7 @@ class Maintenance:
     def __repr__(self) -> str:
         return describe(self, client=self._client)
 
-    def status(self, endpoint: str = "", *, timeout: float | None = USE_DEFAULT) -> Status:
+    def status(self, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT) -> Status:
         """Return what a member says of itself.
 
         ```python
@@ -95,7 +96,7 @@ class Maintenance:
             tuple(answer.errors),
         )
 
-    def compact(self, revision: int, *, physical: bool = False, timeout: float | None = USE_DEFAULT) -> None:
+    def compact(self, revision: int, *, physical: bool = False, timeout: Duration | None = USE_DEFAULT) -> None:
         """Remove the history before `revision`; with `physical`, wait until the space is free.
 
         ```python
@@ -106,7 +107,7 @@ class Maintenance:
         request = rpc.CompactionRequest(revision=revision, physical=physical)
         self._client.call(method.KV_COMPACT, request, timeout=timeout)
 
-    def defragment(self, endpoint: str, *, timeout: float | None = USE_DEFAULT) -> None:
+    def defragment(self, endpoint: str, *, timeout: Duration | None = USE_DEFAULT) -> None:
         """Give the free space of one member back to its file system. Until it is done, a Go member answers no request.
 
         ```python
@@ -116,7 +117,7 @@ class Maintenance:
         """
         self._client.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), endpoint, timeout=timeout)
 
-    def hash_kv(self, endpoint: str = "", *, revision: int = 0, timeout: float | None = USE_DEFAULT) -> int:
+    def hash_kv(self, endpoint: str = "", *, revision: int = 0, timeout: Duration | None = USE_DEFAULT) -> int:
         """Return a hash of the keys and their history up to a revision (0: the newest). Equal on all members.
 
         ```python

@@ -32,6 +32,7 @@ from etcdkit.base.reprs import describe
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.errors import Closed, Unreachable
 from etcdkit.client.log import logger
 from etcdkit.client.rpc import method
@@ -213,7 +214,7 @@ class Mirror(Mapping[str, KeyValue]):
             f"the mirror is more than {STALE_SECONDS:.0f} s behind: a member hangs, or on_change is slow"
         )
 
-    def wait(self, revision: int, timeout: float | None = None) -> None:
+    def wait(self, revision: int, timeout: Duration | None = None) -> None:
         """Return when all changes up to `revision` are in it. Raise TimeoutError after so many seconds, and Closed.
 
         ```python
@@ -223,7 +224,7 @@ class Mirror(Mapping[str, KeyValue]):
         ```
         """
         to_number(revision, "the revision (that of a deletion comes from client.remove)")
-        deadline = deadline_after(timeout)
+        deadline = deadline_after(to_timeout(timeout))
         pause = ASK_SECONDS_FIRST
         while True:
             self._keep_following()

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from etcdkit.client.durations import Duration
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import Text
@@ -22,7 +23,7 @@ def read_pages(
     *,
     page: int = PAGE_KEYS,
     limit: int | None = None,
-    timeout: float | None = USE_DEFAULT,
+    timeout: Duration | None = USE_DEFAULT,
 ) -> Iterator[rpc.RangeResponse]:
     """Yield the answers for up to `limit` keys. Only the order of keys has pages: no other can be continued."""
     has_pages = request.sort_target == rpc.RangeRequest.KEY and page > 0
@@ -42,7 +43,7 @@ def read_pages(
 
 
 def read_prefix(
-    client: Store, prefix: Text, *, revision: int = 0, timeout: float | None = USE_DEFAULT
+    client: Store, prefix: Text, *, revision: int = 0, timeout: Duration | None = USE_DEFAULT
 ) -> tuple[int, list[KeyValue]]:
     """Return a revision, by default the newest, and the keys as they were then."""
     found: list[KeyValue] = []

@@ -10,6 +10,7 @@ from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
 from etcdkit.base.reprs import describe
+from etcdkit.client.durations import Duration, Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
@@ -61,11 +62,11 @@ class Registration:
     client has written over it stays until that key is deleted.
     """
 
-    def __init__(self, client: Store, key: Text, value: Text, ttl: int) -> None:
+    def __init__(self, client: Store, key: Text, value: Text, ttl: Ttl) -> None:
         self._client = client
         self._key = to_bytes(key)
         self._value = to_bytes(value)
-        self._ttl = ttl
+        self._ttl = to_ttl(ttl)
         self._in_block = threading.Lock()  # never waited for
         self._hold: RegistrationHold | None = None
         self._keeping: Background | None = None
@@ -121,7 +122,7 @@ class Registration:
             if self._hold is not None:
                 self._hold._end()
 
-    def update(self, value: Text, *, timeout: float | None = USE_DEFAULT) -> None:
+    def update(self, value: Text, *, timeout: Duration | None = USE_DEFAULT) -> None:
         """Give the key a new value. It is also the one that is written after a loss, even if this call fails.
 
         ```python

@@ -20,6 +20,7 @@ from typing import Annotated, BinaryIO, Final, TypeVar
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.forks import in_this_process, park_if_inherited
 from etcdkit.base.timeouts import WAIT_SECONDS_MAX
+from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.sync.connections import Connections as Connections
 
 # `Background.stop` waits so long for the thread. If a member does not answer it, it ends later by itself.
@@ -59,7 +60,8 @@ class Flag(threading.Event):
     def clear(self) -> None:
         self._flag = False
 
-    def wait(self, timeout: float | None = None) -> bool:
+    def wait(self, timeout: Duration | None = None) -> bool:
+        timeout = to_timeout(timeout)
         deadline = inf if timeout is None else monotonic() + timeout
         waiter = threading.Lock()
         waiter.acquire()

@@ -9,6 +9,7 @@ import threading
 
 from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import wait_seconds
+from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.operations import Condition
 from etcdkit.client.space import Text
 from etcdkit.client.sync.places import Place
@@ -44,14 +45,14 @@ class Semaphore:
     If that slot was lost, the end of the block raises LeaseLost.
     """
 
-    def __init__(self, client: Store, name: Text, limit: int, ttl: int, timeout: float | None) -> None:
+    def __init__(self, client: Store, name: Text, limit: int, ttl: Ttl, timeout: Duration | None) -> None:
         if not isinstance(limit, int) or limit < 1:
             raise ValueError(f"limit is a number of holders, at least 1; not {limit!r}")
         self._client = client
         self._name = client.space.key(name)
         self._limit = limit
-        self._ttl = ttl
-        self._timeout = timeout
+        self._ttl = to_ttl(ttl)
+        self._timeout = to_timeout(timeout)
         self._guard = threading.RLock()  # never held while waiting; reentrant for signal handlers
         self._of_blocks: list[Slot] = []
         self._acquired: list[Slot] = []
@@ -79,7 +80,7 @@ class Semaphore:
         # Only the frame tells which block ends: those of generators end in any order, and in any thread.
         self._give(self._of_blocks, sys._getframe(1), reports_loss=kind is None)
 
-    def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+    def acquire(self, blocking: bool = True, timeout: Duration | None = None) -> bool:
         """Wait for a slot; return whether it was taken. Without `timeout`, that of `client.semaphore` applies.
 
         ```python
@@ -88,7 +89,7 @@ class Semaphore:
         ```
         """
         try:
-            self._take(self._acquired, wait_seconds(blocking, timeout, self._timeout))
+            self._take(self._acquired, wait_seconds(blocking, to_timeout(timeout), self._timeout))
         except TimeoutError:
             return False
         return True

@@ -14,6 +14,7 @@ from typing import Final
 from etcdkit.base.errors import Compacted
 from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.errors import Conflict, LeaseLost
 from etcdkit.client.operations import Condition, IsHeld, delete, lease_id, mod, put
 from etcdkit.client.rpc import method
@@ -38,7 +39,8 @@ REQUEST_SECONDS_MIN: Final = 2.0
 class Attempts:
     """The attempts of one call. Its own `timeout` covers them all; the client's covers each request."""
 
-    def __init__(self, timeout: float | None) -> None:
+    def __init__(self, timeout: Duration | None) -> None:
+        timeout = to_timeout(timeout)
         self._has_default = timeout == USE_DEFAULT
         self._deadline = None if self._has_default else deadline_after(timeout)
         self._least_seconds = min(timeout or 0.0, REQUEST_SECONDS_MIN)
@@ -144,7 +146,10 @@ class Stm:
 
 
 def run_transaction(
-    client: Store, work: Callable[[Stm], Outcome[Value]], when: Condition | None, timeout: float | None
+    client: Store,
+    work: Callable[[Stm], Outcome[Value]],
+    when: Condition | None,
+    timeout: Duration | None,
 ) -> Value:
     """See `Client.transact`."""
     attempts = Attempts(timeout)
@@ -169,7 +174,7 @@ def update_key(
     key: Text,
     change: Callable[[KeyValue | None], Outcome[Text]],
     when: Condition | None,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> KeyValue:
     """See `Client.update`."""
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 from typing import TypeVar
 
 from etcdkit.base.reprs import describe
+from etcdkit.client.durations import Duration
 from etcdkit.client.operations import Condition, Operation, TxnResult
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT
@@ -76,7 +77,7 @@ class Txn:
         self._otherwise += _checked(operations, "otherwise() takes put(), get() and delete() of etcdkit")
         return self
 
-    def commit(self, *, timeout: float | None = USE_DEFAULT) -> TxnResult:
+    def commit(self, *, timeout: Duration | None = USE_DEFAULT) -> TxnResult:
         """Carry it out. Either all operations of one case are done, or none.
 
         ```python

@@ -16,6 +16,7 @@ from etcdkit.base.reprs import describe
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.errors import Closed
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.watch import Watcher
@@ -94,7 +95,7 @@ class Watch:
                 return
             yield event
 
-    def read(self, timeout: float | None = None) -> Event:
+    def read(self, timeout: Duration | None = None) -> Event:
         """Return the next change. Raise TimeoutError if none comes in so many seconds, and Closed after `close`.
 
         ```python
@@ -104,6 +105,7 @@ class Watch:
         ```
         """
         self._check_home()
+        timeout = to_timeout(timeout)
         deadline = deadline_after(timeout)
         ticket, taken = object(), None
         try:
