@@ -115,17 +115,14 @@ def make_options(
     if insecure_discovery is Default.AUTO and "insecure-discovery" in settings:
         insecure_discovery = settings["insecure-discovery"] == "true"
     if discovery_srv or (domain and not given["endpoints"]):
-        expects_tls = insecure_discovery is Default.AUTO and has_tls
-        refusal = _explain_refusal(is_insecure=bool(insecure_discovery), hides_password=has_tls and bool(secret))
-        endpoints = _discover(domain, service_name, endpoints, timeout, refusal, warns=expects_tls)
+        refusal = _explain_refusal(insecure_discovery, has_tls=has_tls, has_password=bool(secret))
+        endpoints = _discover(domain, service_name, endpoints, timeout, refusal)
     endpoints = _list_endpoints(endpoints)
     server_name = "" if insecure_discovery else domain
     if ssl_context is None and (has_tls or server_name):
         ssl_context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
     if key and not cert and not all(Endpoint(each).uses_tls(ssl_context is not None) for each in endpoints):
-        if secret:
-            raise ValueError("key is given without cert, so the password would be sent unencrypted: add cert")
-        warnings.warn("key is given without cert: it is ignored, and the connection has no TLS", stacklevel=3)
+        raise ValueError("key is given without cert, so the connection would have no TLS: add cert, or remove key")
     return Options(
         endpoints=endpoints,
         user=name,
@@ -185,10 +182,15 @@ def _follows_environment(
 
 
 def _read_context(name: str, given: list[str], environment: Mapping[str, str]) -> dict[str, str]:
-    from etcdkit.client.contexts import read_context
+    from etcdkit.client.contexts import read_context, rival_variables
 
     if not isinstance(name, str):
         raise TypeError(f"context must be a name, not {type(name).__name__}; an ssl.SSLContext goes into ssl_context")
+    # The caller may only pass the variable on. Then nothing tells which of the two its user means.
+    is_from_variable = name == environment.get("ETCDCTL_CONTEXT") and "endpoints" not in given
+    if is_from_variable and (rivals := ", ".join(rival_variables(name, environment))):
+        text = f"ETCDCTL_CONTEXT is set together with {rivals}, so it is unclear which cluster is meant"
+        raise ValueError(f"{text}: unset one or the other")
     settings = read_context(name, given, environment, partial(warnings.warn, stacklevel=6))
     if "auth-jwt-token" in settings:
         raise ValueError(f"context {name!r} has auth-jwt-token, which only etcdctl supports: pass user and password")
@@ -218,25 +220,21 @@ def _credentials(user: Text, password: Text) -> tuple[bytes, bytes]:
     return name, secret
 
 
-def _explain_refusal(*, is_insecure: bool, hides_password: bool) -> str:
+def _explain_refusal(insecure_discovery: bool | Default, *, has_tls: bool, has_password: bool) -> str:
     """Return why discovered endpoints without TLS are ignored; empty if they are used."""
-    if hides_password:
+    if has_tls and has_password:
         return "the password would be sent unencrypted"
-    return "" if is_insecure else "insecure_discovery is False"
+    if insecure_discovery is Default.AUTO:
+        return "the client has TLS settings; insecure_discovery=True accepts the others" if has_tls else ""
+    return "" if insecure_discovery else "insecure_discovery is False"
 
 
 def _discover(
-    domain: str,
-    service_name: str,
-    fallback: str | Sequence[str] | None,
-    timeout: float | None,
-    refusal: str,
-    *,
-    warns: bool,
+    domain: str, service_name: str, fallback: str | Sequence[str] | None, timeout: float | None, refusal: str
 ) -> str | Sequence[str]:
     """Return the endpoints that DNS lists; as in etcdctl, `fallback` if all of them are ignored. Raise NotSent.
 
-    `refusal`: why endpoints without TLS are ignored, if they are. `warns`: the caller does not expect such endpoints.
+    `refusal`: why endpoints without TLS are ignored, if they are.
     """
     from etcdkit.client.discovery import find_urls  # it loads asyncio
     from etcdkit.transport.srv import LookupFailed
@@ -249,9 +247,6 @@ def _discover(
         raise NotSent(str(error)) from None
     if not (endpoints := found or fallback):
         raise NotSent(f"the SRV records of {domain} list no endpoint with TLS, and {refusal}")
-    if warns and (plain := [url for url in found if url.startswith("http://")]):
-        advice = "pass insecure_discovery=False to ignore them, or True to accept them"
-        warnings.warn(f"DNS lists endpoints that are used without TLS ({', '.join(plain)}): {advice}", stacklevel=4)
     return endpoints
 
 

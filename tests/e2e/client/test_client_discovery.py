@@ -63,20 +63,20 @@ def test_without_a_usable_record_only_given_endpoints_are_used(records, caplog):
 
 @pytest.mark.filterwarnings("error::UserWarning")
 @pytest.mark.parametrize("login", [{"user": "app", "password": "secret"}, {"user": "app:secret"}])
-def test_a_password_with_tls_settings_ignores_plain_records(records, login):
+def test_a_client_with_tls_settings_ignores_plain_records(records, login):
     def schemes(**settings):
         return {url.partition(":")[0] for url in discover(discovery_srv_name="app", **settings).options.endpoints}
 
     tls = {"ssl_context": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)}
     with pytest.raises(NotSent, match="password would be sent unencrypted"):
         schemes(**login, **tls)
+    with pytest.raises(NotSent, match="insecure_discovery=True accepts the others"):
+        schemes(**tls)
     records["_etcd-client-ssl-app._tcp.x.test SRV"] = ["0 0 3 c.x.test."]
     assert schemes(**login, **tls) == schemes(**tls, insecure_discovery=None) == {"https"}
     assert schemes(**login, **tls, insecure_discovery=True) == {"https"}
     assert schemes(**tls, insecure_discovery=True) == schemes(**login) == {"https", "http"}
-    with pytest.warns(UserWarning, match="without TLS .http://a.x.test:1") as caught:
-        assert schemes(**tls) == {"https", "http"}
-    assert caught[0].filename == __file__
+    assert schemes(**tls) == {"https"}
 
 
 def test_a_dot_as_target_means_no_service(records):

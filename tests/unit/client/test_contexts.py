@@ -212,6 +212,16 @@ def test_a_client_takes_the_context_instead_of_the_variables(write, monkeypatch,
     assert got[0].filename == __file__
 
 
+def test_a_context_from_the_variable_is_refused_beside_other_endpoints(write, monkeypatch):
+    write(PROD)
+    monkeypatch.setenv("ETCDCTL_CONTEXT", "prod")
+    assert Client(context="prod").options.endpoints == ("a:1", "b:2")
+
+    monkeypatch.setenv("ETCDCTL_ENDPOINTS", "staging:1")
+    with pytest.raises(ValueError, match="ETCDCTL_CONTEXT is set together with ETCDCTL_ENDPOINTS"):
+        Client(context="prod")
+
+
 def test_arguments_override_the_context(write):
     write(f'{PROD}user = "app:secret"\ncommand-timeout = "1m"\ninsecure-transport = false')
     own = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

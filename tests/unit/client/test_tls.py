@@ -31,11 +31,10 @@ def locked(tmp_path):
     return files
 
 
-def test_a_key_without_a_certificate_warns_that_there_is_no_tls(locked):
-    with pytest.warns(UserWarning, match="key is given without cert"):
-        Client("unix:none", key=str(locked.key))
-    with pytest.raises(ValueError, match="the password would be sent unencrypted"):
-        Client("unix:none", key=str(locked.key), user="app:secret")
+@pytest.mark.parametrize("user", ["", "app:secret"])
+def test_a_key_without_a_certificate_is_refused_if_there_would_be_no_tls(locked, user):
+    with pytest.raises(ValueError, match="key is given without cert"):
+        Client("unix:none", key=str(locked.key), user=user)
 
 
 def test_the_password_of_a_key_is_given(locked):
