@@ -47,6 +47,8 @@ nested maps:
 | `discovery-config` | `token`, `client` |
 | its `client` | the list `endpoints`, `dial-timeout`, `request-timeout`, `keepalive-time`, `keepalive-timeout`, `secure` (`cert`, `key`, `cacert`, `insecure-transport`, `insecure-skip-tls-verify`), `auth` (`username`, `password`) |
 
+The file may have 1 MiB, 100 levels, and 100,000 values with its aliases expanded.
+
 An unknown or duplicate key normally causes a warning. Startup fails if:
 
 - Upstream supports the key, but etcdkit does not.
