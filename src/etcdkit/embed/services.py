@@ -5,17 +5,20 @@ from __future__ import annotations
 import asyncio
 import functools
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.base.errors import Stopped
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.standby import STANDBY_NAME
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.drain import is_open_ended, wait_last_answers
 from etcdkit.embed.grpc_methods import GuardedScheduler, build_grpc_api
 from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.feature_gates import stage_of
+from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.traffic import open_audit_log
 from etcdkit.pb.rpc_table import RPC_BY_NAME
@@ -109,6 +112,8 @@ class Services:
         top_path = RPC_BY_NAME["Traffic/Top"].path
         server.metrics.grpc_methods = {path: method for path, method in self._api.methods.items() if path != top_path}
         server.metrics.find_certificate_expiries = self._tls.find_expiries
+        with suppress(StartError):  # a restart does not need the flag
+            server.metrics.is_standby_listed = STANDBY_NAME in parse_initial_cluster(config.initial_cluster)
         if config.behavior.has_feature_metrics:
             server.metrics.feature_enabled = {
                 (name, stage_of(name)): int(is_on) for name, is_on in config.gates.items()

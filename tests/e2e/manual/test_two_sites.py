@@ -72,8 +72,12 @@ def wait_for_roles(client, voters, learners, *names):
     wait_until(lambda: roles() == wanted, lambda: client.read("output"), pause_seconds=1)
 
 
+def read_lag(machines):
+    return follow(machines, read_steps(LAG)).split()[-1]
+
+
 def wait_for_standby(machines):
-    wait_until(lambda: follow(machines, read_steps(LAG)) == "0\n", "no lag", pause_seconds=0.5)
+    wait_until(lambda: read_lag(machines) == "0", "no lag", pause_seconds=0.5)
     wait_for_roles(machines["client"], FIRST_SITE, ["standby"], *FIRST_SITE)
 
 
@@ -101,7 +105,7 @@ def lose_first_site(machines):
     cut_off_standby(machines)
     wait_for_writes(client, 6)
     before = acknowledged(client)
-    lag = int(follow(machines, read_steps(LAG)))
+    lag = int(read_lag(machines))
     for name in FIRST_SITE:
         machines[name].kill_member()
     return before, lag
@@ -134,7 +138,9 @@ def test_a_standby_takes_over_and_hands_back(tmp_path):
         enable_authentication(client)
         follow(machines, add_standby)
         wait_for_standby(machines)
-        report = json.loads(client.retry(f"etcdctl doctor -w json {only('quorum', 'members', 'learners', 'lag')}"))
+        report = json.loads(
+            client.retry(f"etcdctl doctor -w json {only('quorum', 'members', 'learners', 'standby', 'lag')}")
+        )
         assert report["findings"] == []
         replace_a_voter(machines)
 

@@ -10,7 +10,9 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.quorum_advice import describe_restore
 
 # All removals come first: a wrong member must not pass its data on, and a stopped one may be missed for the quorum.
-REPLACE_MEMBERS: Final = "remove all wrong members from the cluster, move their data aside, and add them again"
+REPLACE_MEMBERS: Final = (
+    "remove all wrong members from the cluster, move their data aside, and add them again, learners with --learner"
+)
 # A mistyped endpoint looks like a member that is down, so this has no step that could split a healthy cluster.
 FIND_MEMBERS: Final = (
     "systemctl start etcd  # on the members; if they run, correct --endpoints and the flags for TLS. If they are gone "

@@ -4,19 +4,21 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from itertools import permutations
 from typing import Final
 
 from etcdkit.admin.doctor import advice
 from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, MemberFacts
+from etcdkit.admin.doctor.facts import Finding as Finding
 from etcdkit.admin.doctor.roles import find_differences
+from etcdkit.admin.doctor.standby import check_standby
 from etcdkit.base.certificate_expiry import WARNING_SECONDS, format_expiry
 from etcdkit.base.disk_space import reserve_for
 from etcdkit.base.errors import PermissionDenied, UserEmpty
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
 from etcdkit.base.quorum_advice import RECOVER_QUORUM
+from etcdkit.base.standby import STANDBY_NAME
 from etcdkit.pb import rpc_pb2 as rpc
 
 # A member under load is some hundred entries behind; at 5,000 it refuses requests or needs a snapshot.
@@ -34,8 +36,6 @@ LEADER_CHANGES_HOURLY_MAX: Final = 3
 REPAIR_NOTICE_SECONDS: Final = 7 * 24 * 3600
 # etcd's own warning has the same limit.
 CLOCK_SECONDS_MAX: Final = 1.0
-# A learner with this name is meant to stay one (docs/deploy/two-sites.md). A name needs no flag, also with upstream.
-STANDBY_NAME: Final = "standby"
 
 # The name of the findings about checks that could not run. They cannot be skipped.
 NOT_CHECKED: Final = "not-checked"
@@ -45,14 +45,6 @@ _WAITING: Final = "etcdkit_memory_budget_waiting_calls"
 _START_MISSING: Final = "systemctl start etcd  # on the missing members"
 _REGAIN_QUORUM: Final = f"{_START_MISSING}; if they run, look at their disks and the network. {RECOVER_QUORUM}"
 _LOOK_AT_DISKS: Final = "iostat -x 1 5  # on {}: a disk hangs or is too slow, or the members cannot reach each other"
-
-
-@dataclass(frozen=True, slots=True)
-class Finding:
-    text: str  # one sentence
-    command: str  # what mends it
-    is_critical: bool = False  # clients or data are harmed now
-    check: str = ""  # its name, as for --skip
 
 
 def check_quorum(facts: ClusterFacts) -> Iterator[Finding]:
@@ -152,7 +144,7 @@ def _compare_roles(facts: ClusterFacts) -> Iterator[Finding]:
             text = f"Member {each.name} is a voter for {as_voter}, but a learner for {as_learner}: writes can be lost."
             # All members apply a removal alike, whichever side is right.
             command = f"{facts.etcdctl()} member remove {format_id(each.member.ID)}"
-            command += "  # back up each member first; then add it again, without its data"
+            command += "  # back up each member first; then add it again with --learner, without its data"
             yield Finding(text, advice.after_quorum(facts, command), True)
 
 
@@ -180,7 +172,7 @@ def check_members(facts: ClusterFacts) -> Iterator[Finding]:
 def check_learners(facts: ClusterFacts) -> Iterator[Finding]:
     for each in facts.members:
         is_future_voter = each.member.isLearner and each.member.name != STANDBY_NAME
-        if is_future_voter and each.has_leader and _lag(facts, each) <= LAG_ENTRIES_MAX:
+        if is_future_voter and each.has_leader and facts.lag_of(each) <= LAG_ENTRIES_MAX:
             command = f"{facts.etcdctl()} member promote {format_id(each.member.ID)}"
             text = f"Learner {each.name} has caught up, and waits for its promotion."
             yield Finding(text, advice.after_quorum(facts, command))
@@ -188,17 +180,9 @@ def check_learners(facts: ClusterFacts) -> Iterator[Finding]:
 
 def check_lag(facts: ClusterFacts) -> Iterator[Finding]:
     for each in facts.members:
-        if (lag := _lag(facts, each)) > LAG_ENTRIES_MAX:
+        if (lag := facts.lag_of(each)) > LAG_ENTRIES_MAX:
             command = f"systemctl restart etcd  # on {each.name}, if its network and disk are fine and the lag stays"
             yield Finding(f"Member {each.name} is {lag:,} entries behind.", command)
-
-
-def _lag(facts: ClusterFacts, each: MemberFacts) -> int:
-    """Compare with what was committed before the member was asked, so that new writes do not count as lag."""
-    committed = max((other.status.raftIndex for other in facts.members if other.status is not None), default=0)
-    status = each.later_status or each.status
-    applied = status.raftAppliedIndex if status else each.metric("etcd_server_proposals_applied_total")
-    return 0 if applied is None else committed - int(applied)
 
 
 def check_hashes(facts: ClusterFacts) -> Iterator[Finding]:
@@ -301,7 +285,7 @@ def check_disk(facts: ClusterFacts) -> Iterator[Finding]:
     for each in facts.members:
         free, needed = (int(each.metric(f"etcdkit_{name}_bytes") or 0) for name in ("disk_free", "defrag_needed"))
         work = "a defragmentation"
-        if needed and size and _lag(facts, each) > LAG_ENTRIES_MAX:  # The file, and the store that is made of it.
+        if needed and size and facts.lag_of(each) > LAG_ENTRIES_MAX:  # The file, and the store that is made of it.
             needed, work = max((needed, work), (2 * size + reserve_for(size), "catching up by a snapshot"))
         if free < needed:
             text = f"The disk of {each.name} has {human_bytes(free)} free; {work} needs {human_bytes(needed)}."
@@ -449,6 +433,8 @@ def _list_unseen(facts: ClusterFacts) -> Iterator[tuple[str, list[str]]]:
             yield f"member {each.name}: it has no leader", facts.wants("commits", "agreement", "members", "learners")
         if each.metric("etcdkit_defrag_needed_bytes") == 0:
             yield f"the disk of {each.name}: it cannot read its free space", facts.wants("disk")
+    if facts.standby and facts.standby.member.isLearner and facts.standby.follows is None:
+        yield "whether the standby follows: it or the voters have not answered", facts.wants("standby")
     if facts.alarms is None:
         yield "the cluster: it has committed no request", facts.wants("alarms", "syncs")
     if not any(each.is_leader for each in facts.members):
@@ -461,6 +447,7 @@ CHECKS: Final[dict[str, Callable[[ClusterFacts], Iterator[Finding]]]] = {
     "agreement": check_agreement,
     "members": check_members,
     "learners": check_learners,
+    "standby": check_standby,
     "lag": check_lag,
     "hashes": check_hashes,
     "alarms": check_alarms,

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.admin.access import ClientAccess, ClusterAccess
 from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding, check_is_complete
 from etcdkit.admin.doctor.facts import ClusterFacts
+from etcdkit.admin.doctor.standby import find_lag
 from etcdkit.admin.doctor.survey import Survey
 from etcdkit.base.key_text import safe_text
 from etcdkit.base.thread_pool import with_thread_pool
@@ -42,6 +43,7 @@ class Diagnosis:
     may_fail: int  # how many more voters may fail; negative without a quorum
     findings: list[Finding]  # the critical ones first
     is_split: bool = False  # the endpoints are separate clusters, and the numbers are those of one of them
+    standby_lag: int | None = None  # in log entries; None without a standby, or if it is unknown
     production_only: tuple[str, ...] = ()  # for a lone member on loopback: checks whose warnings are harmless
 
 
@@ -77,6 +79,7 @@ def examine(
         working_voters=facts.working_voters,
         may_fail=facts.may_fail,
         findings=findings,
+        standby_lag=find_lag(facts) if facts.wants("standby") else None,
         is_split=bool(facts.split),
         production_only=tuple(name for name in _PRODUCTION_CHECKS if name in warned),
     )

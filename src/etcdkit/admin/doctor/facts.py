@@ -12,14 +12,24 @@ from typing import Final, NamedTuple
 from etcdkit.admin.doctor.roles import RoleView
 from etcdkit.admin.doctor.split_brain import LogReading, describe_split
 from etcdkit.base.ids import format_id
+from etcdkit.base.standby import STANDBY_NAME
 from etcdkit.base.urls import is_local
 from etcdkit.pb import rpc_pb2 as rpc
 
 _PLAIN_NAME: Final = re.compile(r"[\w.:/@-]+", re.ASCII)
 # The checks that need more than the status of a member.
 METRIC_CHECKS: Final = ("quota", "space", "disk", "history", "syncs", "leader-changes", "clocks", "certificates")
+APPLIED_METRIC: Final = "etcd_server_proposals_applied_total"
 # What a member has counted since its start is recent, if it has started within this time.
 RECENT_SECONDS: Final = 3600
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    text: str  # one sentence
+    command: str  # what mends it
+    is_critical: bool = False  # clients or data are harmed now
+    check: str = ""  # its name, as for --skip
 
 
 class Hash(NamedTuple):
@@ -45,6 +55,7 @@ class MemberFacts:
     metrics: dict[str, dict[str, float]] = field(default_factory=dict)  # by name, then by the value of the last label
     first_metrics: dict[str, dict[str, float]] = field(default_factory=dict)  # of the beginning of the survey
     hash: Hash | None = None
+    follows: bool | None = None  # of the standby: whether it has applied more after a commit
     auth_states: list[tuple[int, bool]] = field(default_factory=list)  # auth revision, and whether it is on; read twice
     auth_names: tuple[list[bytes], list[bytes]] | None = None  # of users and of roles, between these two readings
     has_retention_flag: bool = False  # its command line turns automatic compaction on
@@ -76,6 +87,12 @@ class MemberFacts:
         return self.has_leader and not self.commit_error
 
     @property
+    def applied_index(self) -> int | None:
+        status = self.later_status or self.status
+        applied = status.raftAppliedIndex if status else self.metric(APPLIED_METRIC)
+        return None if applied is None else int(applied)
+
+    @property
     def compacts_by_itself(self) -> float | None:
         """Go's members do not tell it in their metrics."""
         return self.metric("etcdkit_auto_compaction_enabled")
@@ -103,6 +120,7 @@ class ClusterFacts:
     members: list[MemberFacts] = field(default_factory=list)
     member_lists: dict[str, list[int]] = field(default_factory=dict)  # the ids that each given endpoint lists
     member_by_endpoint: dict[str, int] = field(default_factory=dict)  # the id that answers at each of those
+    stray_learners: list[str] = field(default_factory=list)  # given endpoints of learners that are no members
     log_readings: list[LogReading] = field(default_factory=list)
     role_views: list[RoleView] = field(default_factory=list)  # several of a member, if the first ones differ
     list_error: str = ""  # why there are no members
@@ -137,6 +155,15 @@ class ClusterFacts:
                 else:
                     words.append(f"--{name}={text}")
         return " ".join(words)
+
+    def lag_of(self, each: MemberFacts) -> int:
+        """Compare with what was committed before the member was asked, so that new writes do not count as lag."""
+        committed = max((other.status.raftIndex for other in self.members if other.status is not None), default=0)
+        return 0 if each.applied_index is None else committed - each.applied_index
+
+    @property
+    def standby(self) -> MemberFacts | None:
+        return next((each for each in self.members if each.member.name == STANDBY_NAME), None)
 
     @property
     def voters(self) -> list[MemberFacts]:

@@ -1,6 +1,7 @@
 """Reads what the checks need from all members at once, by requests that each etcd from 3.5 on serves. Writes no key.
 
     member list > status, metrics, ports > hashes > status > roles > commits > log indexes > users > metrics
+    > standby
 
 What cannot be read is noted with the checks that need it.
 """
@@ -12,11 +13,12 @@ from collections.abc import Awaitable
 from functools import partial
 from math import inf
 from pathlib import Path
+from time import monotonic
 from typing import Final, TypeVar
 
 from etcdkit.admin.access import ClusterAccess
 from etcdkit.admin.doctor import probes
-from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, Hash, MemberFacts
+from etcdkit.admin.doctor.facts import APPLIED_METRIC, METRIC_CHECKS, ClusterFacts, Hash, MemberFacts
 from etcdkit.admin.doctor.roles import RoleView, find_differences
 from etcdkit.admin.doctor.split_brain import read_logs
 from etcdkit.admin.errors import ClusterRefused
@@ -47,6 +49,8 @@ _HASH_ONCE: Final = method.Method(method.MAINTENANCE_HASH_KV.path, rpc.HashKVRes
 SYNC_PROBES: Final = 6
 # If the members list different roles, they are asked again: one may not have applied a promotion yet.
 ROLE_PAUSES_SECONDS: Final = (0.0, 0.2, 1.0)
+# The standby is asked so often whether it has applied a new entry.
+FOLLOW_PAUSE_SECONDS: Final = 0.1
 _NEEDS_VOTER: Final = "doctor needs the endpoint of a voter (--endpoints)"
 
 
@@ -75,7 +79,7 @@ class Survey:
             answering = [each for each in facts.members if each.status is not None]
             if facts.wants("hashes"):
                 await self._read_hashes()
-            if facts.wants("agreement", "lag", "hashes"):
+            if facts.wants("agreement", "lag", "hashes", "standby"):
                 await asyncio.gather(*map(self._read_later_status, answering))
             if facts.wants("agreement"):
                 await self._read_roles([each for each in answering if each.later_status is not None])
@@ -87,6 +91,8 @@ class Survey:
                 await self._read_auth_states()
             if facts.wants("quota", "syncs", "leader-changes"):
                 await asyncio.gather(*(self._read_metrics(each) for each in facts.members if each.metrics))
+            if facts.wants("standby") and (standby := facts.standby) and standby.member.isLearner:
+                await self._read_following(standby)
         finally:
             await asyncio.gather(*(client.close() for client in self._clients.values()))
 
@@ -131,17 +137,29 @@ class Survey:
             self._client(url).borrow_token(self._client(known[newest.header.member_id]))
         advertised = {Endpoint(url).address for member in members for url in member.clientURLs}
         for each, error in errors.items():
-            if Endpoint(each).address not in advertised:
+            if Endpoint(each).address in advertised:
+                continue
+            if facts.wants("standby") and facts.standby is None and await self._is_stray_learner(each):
+                facts.stray_learners.append(each)
+            else:
                 facts.note_unchecked(f"the endpoint {each}: {explain(error)}", "members")
+
+    async def _is_stray_learner(self, endpoint: str) -> bool:
+        metrics = await self._find_metrics(endpoint)
+        is_member = any(format_id(each.member.ID) in metrics.get("etcd_server_id", {}) for each in self._facts.members)
+        return bool(metrics.get("etcd_server_is_learner", {}).get("")) and not is_member
+
+    async def _find_metrics(self, endpoint: str) -> dict[str, dict[str, float]]:
+        """Return none if they cannot be read."""
+        seconds = self._access.command_seconds
+        try:
+            return (await asyncio.to_thread(probes.read_metrics, endpoint, self._context, seconds))[0]
+        except NoMetrics:
+            return {}
 
     async def _read_without_list(self, endpoint: str) -> bool:
         """Ask the metrics, because a login needs a quorum. Return whether it is a learner."""
-        try:
-            metrics, _ = await asyncio.to_thread(
-                probes.read_metrics, endpoint, self._context, self._access.command_seconds
-            )
-        except NoMetrics:
-            metrics = {}
+        metrics = await self._find_metrics(endpoint)
         if metrics.get("etcd_server_is_learner", {}).get(""):  # In 3.5, its refusal looks like a timeout.
             return True  # It may name a leader that is long gone.
         if "etcd_server_has_leader" in metrics:
@@ -167,7 +185,7 @@ class Survey:
         reads = []
         is_own_endpoint = each.endpoint and not each.other_cluster and each.endpoint not in self._balancers
         # Metrics have no cluster id. Without a status they tell whether the member runs: a login needs a quorum.
-        if is_own_endpoint and (each.status is None or facts.wants(*METRIC_CHECKS)):
+        if is_own_endpoint and (each.status is None or facts.wants("standby", *METRIC_CHECKS)):
             reads.append(self._read_metrics(each))
         if facts.wants("certificates"):
             reads.append(self._read_certificates(each))
@@ -312,12 +330,7 @@ class Survey:
         return await client.maintenance.hash_kv(revision)
 
     async def _read_steps(self, endpoint: str) -> float | None:
-        seconds = self._access.command_seconds
-        try:
-            metrics, _ = await asyncio.to_thread(probes.read_metrics, endpoint, self._context, seconds)
-        except NoMetrics:
-            return None
-        return metrics.get(HASH_STEPS_METRIC, {}).get("")
+        return (await self._find_metrics(endpoint)).get(HASH_STEPS_METRIC, {}).get("")
 
     async def _read_auth_states(self) -> None:
         """Ask all voters, and then all again. The request goes through the log, where etcd 3.4 would not know it."""
@@ -399,6 +412,30 @@ class Survey:
             facts.log_readings = [reading async for reading in read_logs(clients, self._access.command_seconds)]
             for url in clients.keys() - {reading.endpoint for reading in facts.log_readings}:
                 facts.note_unchecked(f"the log at {url}: it has stopped answering", "agreement")
+
+    async def _read_following(self, standby: MemberFacts) -> None:
+        """Commit an entry, so that even an idle cluster has one, and wait until the standby applies any."""
+        facts = self._facts
+        voter = next((each for each in facts.voters if each.status is not None and each.works), None)
+        before = await self._read_applied(standby) if standby.answers else None
+        if before is None or voter is None:
+            return
+        if await self._ask(voter, self._client(voter.endpoint).maintenance.alarms(), "a commit", "standby") is None:
+            return
+        deadline = monotonic() + self._access.command_seconds
+        while (await self._read_applied(standby) or 0) <= before:
+            if monotonic() >= deadline:
+                standby.follows = False
+                return
+            await asyncio.sleep(FOLLOW_PAUSE_SECONDS)
+        standby.follows = True
+
+    async def _read_applied(self, each: MemberFacts) -> float | None:
+        """A learner that is cut off does not know a new login, and then gives no status."""
+        if each.status is None:
+            return (await self._find_metrics(each.endpoint)).get(APPLIED_METRIC, {}).get("")
+        found = await _attempt(self._client(each.endpoint).maintenance.status())
+        return None if isinstance(found, EtcdError) else found.raftAppliedIndex
 
     def _uses_tls(self, url: str) -> bool:
         return Endpoint(url).uses_tls(self._context is not None)

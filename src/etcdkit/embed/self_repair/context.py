@@ -7,6 +7,7 @@ import shlex
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
+from etcdkit.base.standby import STANDBY_NAME
 from etcdkit.base.start_progress import StartProgress
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.embed.listeners import Listeners
@@ -57,8 +58,10 @@ class RepairContext:
         config = self.config
         urls = ",".join(config.initial_advertise_peer_urls)
         add = shlex.join(["etcdctl", "member", "add", config.name, f"--peer-urls={urls}"])
+        # Without its data, only the name tells a member's role.
+        add = f"`{add} --learner`" if config.name == STANDBY_NAME else f"`{add}`, with --learner if it is a learner"
         return (
             f"To replace this member, stop it, move its data directory{' and its --wal-dir' if config.wal_dir else ''} "
-            f"aside, and run against a healthy member: `etcdctl member remove {format_id(member_id)}` and `{add}`. "
+            f"aside, and run against a healthy member: `etcdctl member remove {format_id(member_id)}` and {add}. "
             "Then start it with --initial-cluster-state=existing"
         )

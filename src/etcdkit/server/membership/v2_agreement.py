@@ -84,7 +84,7 @@ class V2Agreement:
         known = ((member, index) for member, index in zip(members, indexes, strict=True) if index is not None)
         raise _refusal(
             f"the members have different v2 indexes ({', '.join(f'{_name(each)}: {index}' for each, index in known)}); "
-            "remove those that differ from the leader, and add them again without their data"
+            "remove those that differ from the leader, and add them again without their data, learners with --learner"
         )
 
     async def _find_index(self, member: Member) -> int | None:

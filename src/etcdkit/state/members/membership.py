@@ -152,7 +152,8 @@ class ClusterMembership:
             raise LogRefused(
                 f"raft has {_describe(conf_state)}, but the member list has "
                 f"{_describe(conf_state_of(self.get_members()))}. "
-                "If the other members run, remove this one from the cluster, and add it again without its data"
+                "If the other members run, remove this one from the cluster, and add it again without its data, "
+                "with --learner if it is a learner"
             )
 
     def check_change(self, change: raft_pb2.ConfChange, verdict: AdditionVerdict | None = None) -> None:

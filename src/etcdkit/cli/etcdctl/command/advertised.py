@@ -17,13 +17,24 @@ from etcdkit.cli.etcdctl.session import Session
 class Target(NamedTuple):
     url: str
     member_id: int = 0  # who advertises it; 0 for a given endpoint, and for a proxy that lists itself
+    is_learner: bool = False
 
 
 def choose_targets(session: Session) -> list[Target]:
     session.settle()
     if not session.flags.boolean("cluster"):
         return [Target(url) for url in chosen_endpoints(session)]
-    return [Target(url, member.ID) for member in fetch_member_list(session).members for url in member.clientURLs]
+    members = fetch_member_list(session).members
+    return [Target(url, member.ID, member.isLearner) for member in members for url in member.clientURLs]
+
+
+def choose_voters(session: Session, reason: str) -> list[Target]:
+    """For a call that learners refuse. Each one that --cluster finds is named on stderr, with the reason."""
+    targets = choose_targets(session)
+    for target in targets:
+        if target.is_learner:
+            session.print_error(f"Skipped etcd member[{target.url}]: {reason}\n")
+    return [target for target in targets if not target.is_learner]
 
 
 def check_reached(answers: Sequence[tuple[Target, int]]) -> None:

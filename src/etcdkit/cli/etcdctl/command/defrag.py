@@ -16,7 +16,7 @@ from etcdkit.base.duration import format_nanoseconds
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
 from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.command.advertised import check_reached, choose_targets
+from etcdkit.cli.etcdctl.command.advertised import check_reached, choose_voters
 from etcdkit.cli.etcdctl.session import Session
 
 TIMEOUT_NOTE: Final = """\
@@ -38,7 +38,7 @@ def run(session: Session) -> None:
         session.print_error("Use `etcdutl defrag` instead. The --data-dir is going to be decomissioned in v3.6.\n\n")
         defragment(data_dir)
     failures = 0
-    targets, answers = choose_targets(session), []
+    targets, answers = choose_voters(session, "a learner cannot be defragmented"), []
     # All failures are logged as those of the first endpoint, because etcdctl uses one client for all.
     session.printer()
     for target in targets:

@@ -61,6 +61,8 @@ def _format_text(found: Diagnosis) -> str:
         lines.append("The endpoints are not one cluster.")
     elif found.may_fail >= 0:
         lines.append(f"{found.working_voters} of {found.voters} voters work; {found.may_fail} more may fail.")
+    if found.standby_lag is not None:
+        lines.append(f"Lag of the standby, in entries: {found.standby_lag}.")
     if found.production_only:
         names = ", ".join(found.production_only)
         # No request tells where a member listens, and many that listen everywhere advertise localhost.
@@ -75,6 +77,7 @@ def _format_json(found: Diagnosis) -> str:
         "voters": found.voters,
         "working_voters": found.working_voters,
         "may_fail": max(found.may_fail, 0),
+        "standby_lag": found.standby_lag,
         "findings": [
             {"check": each.check, "severity": _severity(each), "text": each.text, "command": _command(each)}
             for each in found.findings

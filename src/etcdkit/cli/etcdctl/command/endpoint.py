@@ -9,11 +9,19 @@ from typing import Final, NamedTuple
 from etcdkit.base.errors import EtcdError, PermissionDenied
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus
-from etcdkit.cli.etcdctl.command.advertised import Target, check_reached, choose_targets, describe_absence
+from etcdkit.cli.etcdctl.command.advertised import (
+    Target,
+    check_reached,
+    choose_targets,
+    choose_voters,
+    describe_absence,
+)
 from etcdkit.cli.etcdctl.session import Session
 
 # The health check reads this key linearizably; whether it exists does not matter.
 HEALTH_KEY: Final = b"health"
+# A learner is asked so often whether it has caught up.
+FOLLOW_PAUSE_SECONDS: Final = 0.05
 _ALARM_NAMES: Final = {1: "NOSPACE", 2: "CORRUPT"}
 
 
@@ -57,7 +65,7 @@ def run_status(session: Session) -> None:
 
 
 def run_hash_kv(session: Session) -> None:
-    targets = choose_targets(session)
+    targets = choose_voters(session, "a learner gives no hash")
     printer = session.printer()
     found, answers = [], []
     last_error: EtcdError | None = None
@@ -81,7 +89,8 @@ def run_hash_kv(session: Session) -> None:
 
 def _check_members(session: Session, targets: Sequence[Target]) -> list[EndpointHealth]:
     """Return the health at each URL. It is bad if the member that advertises the URL was reached nowhere."""
-    checks = _check_all(session, targets)
+    checks = _check_all(session, [target for target in targets if not target.is_learner])
+    checks += [_check_learner(session, target) for target in targets if target.is_learner]
     reached = {check.member_id for check in checks}
     if any(describe_absence(check.target, check.member_id, reached) for check in checks):
         # The given endpoints may be the members' own addresses.
@@ -133,3 +142,25 @@ def _check(session: Session, target: Target) -> _Check:
                 member_id = answer.header.member_id
     client.close()
     return _Check(target, EndpointHealth(endpoint, not error_text, took, error_text), member_id)
+
+
+def _check_learner(session: Session, target: Target) -> _Check:
+    """A learner serves no linearizable read. It is healthy if it applies a new commit within the timeout."""
+    started, member_id, error_text = time.perf_counter_ns(), 0, ""
+    voters, learner = session.client().maintenance, session.member_client(target.url)
+    try:
+        before = learner.maintenance.status().raftAppliedIndex
+        voters.alarms()  # an entry of the log, also in an idle cluster
+        goal, deadline = max(voters.status().raftIndex, before + 1), time.monotonic() + session.command_seconds
+        while (status := learner.maintenance.status()).raftAppliedIndex < goal and time.monotonic() < deadline:
+            time.sleep(FOLLOW_PAUSE_SECONDS)
+    except EtcdError as error:
+        error_text = str(error)
+    else:
+        if status.raftAppliedIndex < goal:
+            error_text = "the learner does not follow the voters, or is far behind: run `etcdctl doctor`"
+        else:
+            member_id = status.header.member_id
+    learner.close()
+    took = time.perf_counter_ns() - started
+    return _Check(target, EndpointHealth(target.url, not error_text, took, error_text), member_id)
