@@ -4,6 +4,7 @@
 
 Rules
   * If the point can mean two histories, or a time that the archives do not cover, nothing is restored.
+  * The last state is not restored if its archive is known to be missing.
   * What is uncertain about the result is reported as a warning.
 """
 
@@ -126,8 +127,8 @@ def choose_point(folder: Path, wanted: PointInTime, log: AdminLog) -> tuple[Hist
     else:
         history, revision = _choose_by_revision(allowed, histories, wanted.revision, log)
     if wanted.at is None and not wanted.revision:
-        for text in list_lost_ends(folder, history, is_newest=history is histories[-1]):
-            log.warn(f"this may not be the last revision that was saved. {text}")
+        if lost := list_lost_ends(folder, history, is_newest=history is histories[-1]):
+            raise NotArchived(f"{lost[0]}. To restore the last revision that is left, pass --revision={revision}")
     if len(histories) > 1:
         log.info(f"It is from {describe_history(history, histories)}")
     return history, revision

@@ -123,9 +123,12 @@ def test_a_look_into_an_incremental_archive_says_that_it_lacks_keys(server, tmp_
         save(server, folder, "--incremental")
     full, incremental = (str(archive.path) for archive in list_archives(folder))
 
-    for words, warnings in ((["ls", full], 0), (["get", incremental, "new"], 1), (["diff", full, incremental], 1)):
+    for words, warnings in ((["ls", full], 0), (["get", incremental, "new"], 1)):
         run(["snapshot", *words])
         assert capfd.readouterr().err.count("is incremental") == warnings
+    for pair in ((full, incremental), (incremental, full)):
+        with pytest.raises(Exit, match="is incremental"):
+            run(["snapshot", "diff", *pair])
     with pytest.raises(Exit, match="this is a directory"):
         run(["snapshot", "get", str(folder), "old"])
 
@@ -212,8 +215,9 @@ def test_missing_files_are_noticed(server, tmp_path, capfd):
             run(["snapshot", "verify", str(copy)])
         run(["snapshot", "ls", str(copy)])
         assert f"{text} missing" in capfd.readouterr().err
-    assert restore(copy, "--revision=0") == {"key": "2"}
-    assert f"{names[3]} is missing" in capfd.readouterr().err
+    with pytest.raises(Exit, match=f"{names[3]} is missing.* pass --revision=4"):
+        restore(copy, "--revision=0")
+    assert restore(copy, "--revision=4") == {"key": "2"}
 
     save(server, folder, "--keep=2")
     (folder / names[0]).unlink()  # as if retention was interrupted

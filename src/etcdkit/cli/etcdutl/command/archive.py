@@ -119,6 +119,8 @@ def run_diff(session: OfflineSession) -> None:
     _check_format(session, "simple")
     old_path, new_path = session.words[:2]
     prefix = to_bytes("".join(session.words[2:]))
+    if path := next(filter(is_incremental, (old_path, new_path)), None):
+        raise Exit(ERROR, f"{path} is incremental, so the keys that did not change in it would count as absent")
     with _reported(old_path):
         old = _open(old_path)
         before = {key: entry.digest for key, entry in old.entries(prefix).items()}
