@@ -287,7 +287,7 @@ class DivergedDatabase(Uncertain):
     name: str
     revision: int
     text = (
-        "keys written from revision {revision} on: {name} was kept, but a replay of the log gives other records. "
+        "keys written from revision {revision} on: {name} differs from the log there, and was kept. "
         "Other members may have other keys"
     )
 
