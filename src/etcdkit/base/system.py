@@ -264,6 +264,14 @@ def _list_ports_by_lsof(pid: int) -> list[int]:
 # -- processes
 
 
+def reap_others_until_end(pid: int) -> None:
+    """Reap each child that ends before this one, which is left to its owner. The fallback returns at once."""
+    if sys.platform == "linux":  # Only there can a process adopt children.
+        with suppress(ChildProcessError):  # SIGCHLD is ignored, so the system reaps them
+            while (ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)) and ended.si_pid != pid:
+                os.waitpid(ended.si_pid, 0)
+
+
 def lower_priority(steps: int) -> None:
     """Raise the nice value of this process, if that is allowed. The process must have only one thread.
 

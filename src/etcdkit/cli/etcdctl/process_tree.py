@@ -17,6 +17,7 @@ from contextlib import suppress
 from time import monotonic, sleep
 from typing import Final
 
+from etcdkit.base import system
 from etcdkit.cli.etcdctl.child import start_child
 
 # From SIGTERM to SIGKILL. It is short, because the next holder of a lock may run already.
@@ -46,10 +47,7 @@ class ProcessTree:
 
     def wait(self) -> None:
         """Wait for the end of the command. Until then, reap the adopted processes that end."""
-        if sys.platform == "linux":
-            with suppress(ChildProcessError):  # SIGCHLD is ignored, so the system reaps them
-                while (ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)) and ended.si_pid != self._command.pid:
-                    os.waitpid(ended.si_pid, 0)
+        system.reap_others_until_end(self._command.pid)
         self._command.wait()
 
     def stop(self) -> list[int]:

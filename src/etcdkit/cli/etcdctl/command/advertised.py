@@ -14,21 +14,21 @@ from etcdkit.cli.etcdctl.command.member import chosen_endpoints, fetch_member_li
 from etcdkit.cli.etcdctl.session import Session
 
 
-class Target(NamedTuple):
+class AskedUrl(NamedTuple):
     url: str
     member_id: int = 0  # who advertises it; 0 for a given endpoint, and for a proxy that lists itself
     is_learner: bool = False
 
 
-def choose_targets(session: Session) -> list[Target]:
+def choose_targets(session: Session) -> list[AskedUrl]:
     session.settle()
     if not session.flags.boolean("cluster"):
-        return [Target(url) for url in chosen_endpoints(session)]
+        return [AskedUrl(url) for url in chosen_endpoints(session)]
     members = fetch_member_list(session).members
-    return [Target(url, member.ID, member.isLearner) for member in members for url in member.clientURLs]
+    return [AskedUrl(url, member.ID, member.isLearner) for member in members for url in member.clientURLs]
 
 
-def choose_voters(session: Session, reason: str) -> list[Target]:
+def choose_voters(session: Session, reason: str) -> list[AskedUrl]:
     """For a call that learners refuse. Each one that --cluster finds is named on stderr, with the reason."""
     targets = choose_targets(session)
     for target in targets:
@@ -37,7 +37,7 @@ def choose_voters(session: Session, reason: str) -> list[Target]:
     return [target for target in targets if not target.is_learner]
 
 
-def check_reached(answers: Sequence[tuple[Target, int]]) -> None:
+def check_reached(answers: Sequence[tuple[AskedUrl, int]]) -> None:
     """Raise Exit if a member is missing among those that have answered. Each target comes with the ID in its answer."""
     reached = {member_id for _, member_id in answers}
     for target, member_id in answers:
@@ -45,7 +45,7 @@ def check_reached(answers: Sequence[tuple[Target, int]]) -> None:
             raise Exit(ERROR, absence)
 
 
-def describe_absence(target: Target, answered_id: int, reached_ids: Collection[int]) -> str:
+def describe_absence(target: AskedUrl, answered_id: int, reached_ids: Collection[int]) -> str:
     """Return the error if another member has answered for one that was reached nowhere; otherwise empty."""
     if not (target.member_id and answered_id) or target.member_id in reached_ids:
         return ""

@@ -10,7 +10,7 @@ from etcdkit.base.errors import EtcdError, PermissionDenied
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus
 from etcdkit.cli.etcdctl.command.advertised import (
-    Target,
+    AskedUrl,
     check_reached,
     choose_targets,
     choose_voters,
@@ -26,7 +26,7 @@ _ALARM_NAMES: Final = {1: "NOSPACE", 2: "CORRUPT"}
 
 
 class _Check(NamedTuple):
-    target: Target
+    target: AskedUrl
     health: EndpointHealth
     member_id: int  # of the member that has answered; 0 unless it is healthy
 
@@ -87,21 +87,21 @@ def run_hash_kv(session: Session) -> None:
     check_reached(answers)
 
 
-def _check_members(session: Session, targets: Sequence[Target]) -> list[EndpointHealth]:
+def _check_members(session: Session, targets: Sequence[AskedUrl]) -> list[EndpointHealth]:
     """Return the health at each URL. It is bad if the member that advertises the URL was reached nowhere."""
     checks = _check_all(session, [target for target in targets if not target.is_learner])
     checks += [_check_learner(session, target) for target in targets if target.is_learner]
     reached = {check.member_id for check in checks}
     if any(describe_absence(check.target, check.member_id, reached) for check in checks):
         # The given endpoints may be the members' own addresses.
-        reached |= {check.member_id for check in _check_all(session, [Target(url) for url in session.endpoints])}
+        reached |= {check.member_id for check in _check_all(session, [AskedUrl(url) for url in session.endpoints])}
     for target, health, member_id in checks:
         if absence := describe_absence(target, member_id, reached):
             health.healthy, health.error = False, absence
     return [check.health for check in checks]
 
 
-def _check_all(session: Session, targets: Sequence[Target]) -> list[_Check]:
+def _check_all(session: Session, targets: Sequence[AskedUrl]) -> list[_Check]:
     """Check all URLs at the same time; return the results in the order of arrival."""
     if len(targets) == 1:
         return [_check(session, targets[0])]
@@ -111,7 +111,7 @@ def _check_all(session: Session, targets: Sequence[Target]) -> list[_Check]:
         return [done.result() for done in as_completed([pool.submit(_check, session, each) for each in targets])]
 
 
-def _check(session: Session, target: Target) -> _Check:
+def _check(session: Session, target: AskedUrl) -> _Check:
     endpoint, member_id = target.url, 0
     try:
         client = session.new_client([endpoint], iso_time=False)
@@ -144,7 +144,7 @@ def _check(session: Session, target: Target) -> _Check:
     return _Check(target, EndpointHealth(endpoint, not error_text, took, error_text), member_id)
 
 
-def _check_learner(session: Session, target: Target) -> _Check:
+def _check_learner(session: Session, target: AskedUrl) -> _Check:
     """A learner serves no linearizable read. It is healthy if it applies a new commit within the timeout."""
     started, member_id, error_text = time.perf_counter_ns(), 0, ""
     voters, learner = session.client().maintenance, session.member_client(target.url)
