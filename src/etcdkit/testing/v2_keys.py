@@ -14,7 +14,7 @@ from etcdkit.testing.target import REQUEST_SECONDS, Target
 
 
 def delete_v2_keys(target: Target) -> None:
-    """Delete all that a listing shows; nothing if the API is off. Raise EtcdError if it refuses."""
+    """Delete all that a listing shows; nothing if the API is off or closed. Raise EtcdError if it refuses."""
     address = target.endpoints[0]
     connection = (
         HTTPSConnection(address, timeout=REQUEST_SECONDS, context=default_context(target.ca))
@@ -35,6 +35,8 @@ def _ask(connection: HTTPConnection, verb: str, path: str) -> bytes:
         body = response.read()
     except (OSError, HTTPException):
         return b""  # the port serves gRPC alone, as with --listen-client-http-urls
+    if response.status == HTTPStatus.UNAUTHORIZED and b"the v2 API is closed" in body:
+        return b""  # by v3 authentication, so no test has written there
     if response.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
         raise EtcdError(f"the v2 API refuses {verb} {path}")
     return body if response.status == HTTPStatus.OK else b""

@@ -100,3 +100,12 @@ def test_alarms_and_v2_keys_do_not_reach_the_next_test() -> None:
 
         client.put("large", bytes(100_000))
         assert ask_v2("GET") == 404
+
+
+def test_a_closed_v2_api_is_no_reason_to_start_afresh() -> None:
+    with EtcdServer(root_password="secret") as server, server.client(timeout=PATIENCE_SECONDS) as client:
+        before = client.rpc.kv.put(b"key", b"").header.revision
+
+        server.reset()
+
+        assert client.rpc.kv.put(b"key", b"").header.revision > before
