@@ -397,6 +397,17 @@ def a_certificate_has_expired(operator):
         paste(advice.replace("NEW_FILE", new).replace("FILE", served))
 
 
+def only_the_client_port_is_protected(operator):
+    [member] = operator.members
+    with operator.connect() as client:
+        assert not any(each.is_critical for each in operator.examine()), "its peer URL is on loopback"
+        # Doctor takes this for an address of the network, but a connection to it stays on loopback.
+        url = member.peer_url.replace("127.0.0.1", "0.0.0.0")
+        client.rpc.cluster.member_update(client.cluster.members()[0].id, [url])
+    advice = operator.ask("Anyone can act as a member, and so access all data, at the peer port ")
+    restart(member, flags_in(advice.partition("firewall")[2]))
+
+
 STATES = {
     members_are_down: {"size": 2},
     no_login_without_a_quorum: {"size": 2, "root_password": "secret"},
@@ -417,6 +428,7 @@ STATES = {
     the_alarm_corrupt: {"size": 2, "flags": [STEADY_FLAG]},
     the_alarm_nospace: {"size": 1, "flags": ["--quota-backend-bytes=4000000"]},
     a_certificate_has_expired: {"size": 1, "tls": True},
+    only_the_client_port_is_protected: {"size": 1, "root_password": "secret"},
 }
 
 

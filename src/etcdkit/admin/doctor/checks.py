@@ -44,6 +44,10 @@ _START: Final = "process_start_time_seconds"
 _WAITING: Final = "etcdkit_memory_budget_waiting_calls"
 _START_MISSING: Final = "systemctl start etcd  # on the missing members"
 _REGAIN_QUORUM: Final = f"{_START_MISSING}; if they run, look at their disks and the network. {RECOVER_QUORUM}"
+_REQUIRE_PEER_CERTIFICATES: Final = (
+    "etcd --peer-client-cert-auth --peer-trusted-ca-file=CA --peer-cert-file=CERT --peer-key-file=KEY"
+    "  # on all members, each after a `member update` to https as its peer URL"
+)
 _LOOK_AT_DISKS: Final = "iostat -x 1 5  # on {}: a disk hangs or is too slow, or the members cannot reach each other"
 
 
@@ -397,10 +401,13 @@ def check_authentication(facts: ClusterFacts) -> Iterator[Finding]:
         command = f"{etcdctl} user add root && {etcdctl} user grant-role root root"
         command += f"  # give each client a user, or it is locked out; then: {etcdctl} auth enable"
         yield Finding(text, advice.after_quorum(facts, command))
+    elif urls := [url for each in facts.members for url in each.open_raft_urls]:
+        text = f"Anyone can act as a member, and so access all data, at the peer port {', '.join(urls)}."
+        command = f"{_REQUIRE_PEER_CERTIFICATES}; or behind a firewall: etcd --trust-peer-network"
+        yield Finding(text, command, is_critical=True)
     elif urls := [url for each in facts.members for url in each.open_peer_urls]:
-        command = "etcd --peer-client-cert-auth --peer-trusted-ca-file=CA --peer-cert-file=CERT --peer-key-file=KEY"
-        command += "  # on all members, each after a `member update` to https as its peer URL"
-        yield Finding(f"The peer port serves keys without a password or a certificate at {', '.join(urls)}.", command)
+        text = f"The peer port serves keys without a password or a certificate at {', '.join(urls)}."
+        yield Finding(text, _REQUIRE_PEER_CERTIFICATES)
     if urls := [url for each in facts.members for url in each.open_v2_urls]:
         command = "etcd --client-cert-auth --trusted-ca-file=CA  # on all members, with https; or restrict v2's guest"
         yield Finding(f"The v2 API serves keys without a password or a certificate at {', '.join(urls)}.", command)

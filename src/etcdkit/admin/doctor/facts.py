@@ -63,6 +63,7 @@ class MemberFacts:
     expiries: dict[str, int] = field(default_factory=dict)  # Unix seconds, by where the certificate is
     open_urls: list[str] = field(default_factory=list)  # those that serve keys to a client without credentials
     open_peer_urls: list[str] = field(default_factory=list)
+    open_raft_urls: list[str] = field(default_factory=list)  # peer URLs at which anyone can act as a member
     open_v2_urls: list[str] = field(default_factory=list)
 
     @property

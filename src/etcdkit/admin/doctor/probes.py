@@ -9,13 +9,14 @@ import socket
 import ssl
 import time
 from email.utils import parsedate_to_datetime
+from http import HTTPStatus
 from typing import Final
 
 from etcdkit.admin.backup.v2_keys import KEYS_PATH, lists_keys
 from etcdkit.admin.http import NoResponse
 from etcdkit.admin.member_metrics import fetch_metrics, fetch_page, parse_metrics
 from etcdkit.base.errors import EtcdError, PermissionDenied, UserEmpty, UserNotFound
-from etcdkit.base.urls import split_host_port
+from etcdkit.base.urls import is_local, split_host_port
 from etcdkit.base.x509 import read_der
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
@@ -63,6 +64,20 @@ def has_retention_flag(endpoint: str, context: ssl.SSLContext | None, seconds: f
         return bool(_RETENTION_FLAG.search(" ".join(words)))
     except (NoResponse, OSError, ValueError, LookupError, TypeError):
         return False
+
+
+def is_peer_port_open(url: str, seconds: float) -> bool:
+    """Return whether a peer port beyond loopback answers without a certificate, and its network is not trusted.
+
+    A port that is out of reach counts as closed: that is what a firewall does.
+    """
+    if is_local(url):
+        return False
+    try:
+        answer = fetch_page(url, "/trusted-network", make_context(None, verify=False), seconds=seconds)
+    except (NoResponse, OSError):
+        return False
+    return answer.status == HTTPStatus.NOT_FOUND or answer.body == b"false"  # upstream has no such page
 
 
 async def find_open_apis(url: str, seconds: float, *, uses_tls: bool, is_peer: bool) -> tuple[bool, bool]:

@@ -275,6 +275,7 @@ class Survey:
         # From here, the advertised URLs may be out of reach. Only up to 3.5, the peer port serves the KV API.
         urls = {Endpoint(url).address: url for url in (each.endpoint, *each.member.clientURLs)}.values()
         peer_urls = list(each.member.peerURLs) if each.status.version.startswith(("3.4.", "3.5.")) else []
+        is_protected = False  # whether a client URL has refused us
         for url in (*urls, *peer_urls):
             try:
                 has_v3, has_v2 = await probes.find_open_apis(
@@ -287,6 +288,10 @@ class Survey:
                 (each.open_peer_urls if url in peer_urls else each.open_urls).append(url)
             if has_v2:
                 each.open_v2_urls.append(url)
+            is_protected = is_protected or not (has_v3 or url in peer_urls)
+        for url in each.member.peerURLs if is_protected else ():
+            if await asyncio.to_thread(probes.is_peer_port_open, url, self._access.dial_seconds):
+                each.open_raft_urls.append(url)
 
     async def _read_hashes(self) -> None:
         """Hash the present state; under writes also a revision that all voters have. Learners take no such request.
