@@ -77,13 +77,11 @@ class EtcdCluster(Served[ClusterMember]):
     def _launch(self, program: Program, folder: Path) -> None:
         self._place = folder
         self._links = Links(lambda: {member.name: member.pid for member in self.members})
-        self._links.is_new = True
         self.members = [ClusterMember(program, folder, f"m{n}", self._links, self) for n in range(self._size)]
         for member in self.members:
             member.launch(describe(self.members))
         for member in self.members:
             member.wait_ready()
-        self._links.is_new = False
 
     def stop(self) -> None:
         """End it and remove its data. Idempotent."""

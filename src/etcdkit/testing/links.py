@@ -19,8 +19,6 @@ from etcdkit.base.thread_pool import with_thread_pool
 from etcdkit.testing.ports import HOST
 
 READ_BYTES: Final = 64 * 1024
-# How a new member asks another one for the members of its cluster.
-QUESTION: Final = b"GET /members "
 
 Result = TypeVar("Result")
 
@@ -42,9 +40,6 @@ class Links:
     def __init__(self, find_pids: Callable[[], Mapping[str, int]]) -> None:
         """`find_pids` returns the process ids of the members."""
         self._find_pids = find_pids
-        # While the members of a new cluster start, each asks the others whether the cluster exists. They listen, but do
-        # not answer yet, so it would wait for a second each time. Here it is refused at once.
-        self.is_new = False
         self._cut: set[str] = set()
         self._servers: list[asyncio.Server] = []
         # asyncio itself keeps no task alive that waits for a stream whose other direction has ended.
@@ -131,13 +126,9 @@ class Links:
         """Forward one connection to the member at `address`."""
         host, _, port = address.partition(":")
         try:
-            first = await reader.read(READ_BYTES)
-            if self.is_new and first.startswith(QUESTION):
-                return
             await self._wait_whole(connection)
             far_reader, far_writer = await asyncio.open_connection(host, int(port))
             try:
-                far_writer.write(first)
                 await asyncio.gather(
                     self._forward(connection, reader, far_writer), self._forward(connection, far_reader, writer)
                 )

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from etcdkit.testing.links import QUESTION, Links
+from etcdkit.testing.links import Links
 from tests.patience import PATIENCE_SECONDS
 
 # A cut link is silent for ever; nothing that is broken takes so long on one machine.
@@ -65,20 +65,6 @@ def test_other_members_are_not_cut_off(links: Links, server: socket.socket) -> N
             assert b.recv(9) == b"1"
             a.shutdown(socket.SHUT_WR)
             assert b.recv(9) == b"", "the end of a connection arrives"
-
-
-def test_a_new_member_does_not_wait_for_others_that_start(links: Links, server: socket.socket) -> None:
-    address = links.add("b", f"127.0.0.1:{server.getsockname()[1]}")
-    links.is_new = True
-    with connect(address) as a:
-        a.sendall(QUESTION + b"HTTP/1.1\r\n\r\n")
-        assert a.recv(9) == b""
-    links.is_new = False
-    with connect(address) as a:
-        a.sendall(QUESTION)
-        b, _ = server.accept()
-        with b:
-            assert b.recv(99) == QUESTION
 
 
 def test_links_deliver_while_the_source_of_a_new_connection_is_looked_up(links, server, monkeypatch):
