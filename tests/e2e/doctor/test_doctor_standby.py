@@ -103,7 +103,8 @@ def test_commands_for_the_cluster_work_beside_a_standby_with_a_password(sites):
         assert ctl(sites.target, *command.split(), PATIENT).returncode == 0
     root, standby = replace(sites.target, user="root", password="secret"), sites.urls["standby"]
     wait_for_no_lag(root)
-    assert "Lag of the standby, in entries: 0." in ctl(root, "doctor", STANDBY, PATIENT).stdout
+    both = replace(root, endpoints=tuple(sites.urls.values()))
+    assert "Lag of the standby, in entries: 0." in ctl(both, "doctor", STANDBY, "--command-timeout=1h").stdout
 
     done = ctl(root, "endpoint", "health", "--cluster", "-w", "json", PATIENT)
     health = {each["endpoint"]: each["health"] for each in json.loads(done.stdout)}

@@ -24,7 +24,15 @@ from etcdkit.admin.doctor.split_brain import read_logs
 from etcdkit.admin.errors import ClusterRefused
 from etcdkit.admin.member_metrics import NoMetrics
 from etcdkit.base.certificate_expiry import find_first_expiry
-from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, AuthFailed, EtcdError, PermissionDenied, UserEmpty
+from etcdkit.base.errors import (
+    DEADLINE_EXCEEDED,
+    UNAVAILABLE,
+    AuthFailed,
+    EtcdError,
+    NotSupportedForLearner,
+    PermissionDenied,
+    UserEmpty,
+)
 from etcdkit.base.ids import format_id
 from etcdkit.base.patience import wait_patiently
 from etcdkit.base.quorum_advice import CHOOSE_CLUSTER
@@ -49,6 +57,8 @@ _HASH_ONCE: Final = method.Method(method.MAINTENANCE_HASH_KV.path, rpc.HashKVRes
 SYNC_PROBES: Final = 6
 # If the members list different roles, they are asked again: one may not have applied a promotion yet.
 ROLE_PAUSES_SECONDS: Final = (0.0, 0.2, 1.0)
+# An endpoint that has not listed the members after this time may be a learner.
+LIST_SECONDS_USUAL: Final = 0.5
 # The standby is asked so often whether it has applied a new entry.
 FOLLOW_PAUSE_SECONDS: Final = 0.1
 _NEEDS_VOTER: Final = "doctor needs the endpoint of a voter (--endpoints)"
@@ -104,8 +114,7 @@ class Survey:
     async def _list_members(self) -> None:
         """Take the list of the newest term: a member that is cut off may have an old one."""
         facts, given = self._facts, self._facts.endpoints
-        calls = [self._client(each).cluster.member_list(linearizable=False) for each in given]  # needs no quorum
-        results = dict(zip(given, await asyncio.gather(*map(_attempt, calls)), strict=True))
+        results = dict(zip(given, await asyncio.gather(*map(self._list_members_at, given)), strict=True))
         errors = {each: found for each, found in results.items() if isinstance(found, EtcdError)}
         lists = {each: found for each, found in results.items() if not isinstance(found, EtcdError)}
         # A gRPC proxy lists proxies in place of the members, without ids.
@@ -144,10 +153,20 @@ class Survey:
             else:
                 facts.note_unchecked(f"the endpoint {each}: {explain(error)}", "members")
 
+    async def _list_members_at(self, endpoint: str) -> rpc.MemberListResponse | EtcdError:
+        """Do not wait for a learner: in 3.5, its refusal is retried until the timeout."""
+        call = self._client(endpoint).cluster.member_list(linearizable=False)  # needs no quorum
+        listing = asyncio.create_task(_attempt(call))
+        await asyncio.wait([listing], timeout=LIST_SECONDS_USUAL)
+        if not listing.done() and _is_learner(await self._find_metrics(endpoint)):
+            listing.cancel()
+            return NotSupportedForLearner()
+        return await listing
+
     async def _is_stray_learner(self, endpoint: str) -> bool:
         metrics = await self._find_metrics(endpoint)
         is_member = any(format_id(each.member.ID) in metrics.get("etcd_server_id", {}) for each in self._facts.members)
-        return bool(metrics.get("etcd_server_is_learner", {}).get("")) and not is_member
+        return _is_learner(metrics) and not is_member
 
     async def _find_metrics(self, endpoint: str) -> dict[str, dict[str, float]]:
         """Return none if they cannot be read."""
@@ -160,7 +179,7 @@ class Survey:
     async def _read_without_list(self, endpoint: str) -> bool:
         """Ask the metrics, because a login needs a quorum. Return whether it is a learner."""
         metrics = await self._find_metrics(endpoint)
-        if metrics.get("etcd_server_is_learner", {}).get(""):  # In 3.5, its refusal looks like a timeout.
+        if _is_learner(metrics):  # In 3.5, its refusal looks like a timeout.
             return True  # It may name a leader that is long gone.
         if "etcd_server_has_leader" in metrics:
             self._facts.leader_by_endpoint[endpoint] = bool(metrics["etcd_server_has_leader"].get(""))
@@ -444,6 +463,10 @@ class Survey:
 
     def _uses_tls(self, url: str) -> bool:
         return Endpoint(url).uses_tls(self._context is not None)
+
+
+def _is_learner(metrics: dict[str, dict[str, float]]) -> bool:
+    return bool(metrics.get("etcd_server_is_learner", {}).get(""))
 
 
 def _hangs(error: EtcdError) -> bool:
