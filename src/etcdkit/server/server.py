@@ -68,6 +68,7 @@ from etcdkit.server.requests.responses import Responses
 from etcdkit.server.requests.service import Service
 from etcdkit.server.requests.slow_reads import SlowReads
 from etcdkit.server.requests.timeout_reasons import TimeoutReasons
+from etcdkit.server.requests.token_age import TokenAge
 from etcdkit.server.requests.v2_keys import SYNC_SECONDS, V2Keys
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.snapshot.snapshots import Snapshots
@@ -141,11 +142,12 @@ class Server:
             waiting=waiting,
             lease_clock=self._lease_clock,
             on_granted=self._count_lease,
-            on_auth_switch=lambda: self._listener.on_status_change(),
         )
         self.store, self.membership, self.auth = self.state.store, self.state.membership, self.state.applier.auth
         self._build_consensus()
         self._build_requests(waiting)
+        self._token_age = TokenAge(self.auth, self.service.wait_linearizable, self.tasks)
+        self.auth.on_switch = self._on_auth_switch
         self._build_v2_and_watches()
         self._build_parts(compactor)
         self._turn_end = TurnEnd(
@@ -425,7 +427,9 @@ class Server:
         await self.replay.wait_ended()
         if prepare is not None:
             await prepare()
+        began = asyncio.get_running_loop().time()
         await self.cluster.publish(self.settings.name, client_urls)
+        self.auth.tokens.note_applied_until(began)
 
     async def refuse_requests(self) -> None:
         """Let another member lead, and answer all waiting and new requests with an error: the member stops."""
@@ -524,6 +528,11 @@ class Server:
         self._listener.write_events()
         self._listener.on_status_change()
 
+    def _on_auth_switch(self) -> None:
+        self._listener.on_status_change()
+        if self.raft.leader_id:
+            self._token_age.maybe_read()  # the first login may follow at once
+
     @isolated("the metric of leases")
     def _count_lease(self, ttl: int) -> None:
         self.metrics.lease_ttl_total.observe(ttl)
@@ -560,6 +569,8 @@ class Server:
         self.watches.tick(now, self.quota.is_mostly_used())
         self._listener.tick(now)
         self._end_leaderless(now)
+        if self.raft.leader_id:
+            self._token_age.maybe_read()
         self.upkeep.tick(now)
         self._lease_clock.is_paused = self.leases.are_renewals_stalled
         self.leases.end_expired()

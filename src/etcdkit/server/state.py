@@ -34,7 +34,6 @@ def build_state(
     waiting: Container[int],
     lease_clock: Callable[[], float],
     on_granted: Callable[[int], None],
-    on_auth_switch: Callable[[], None],
 ) -> StateMachine:
     """`waiting` contains the ids of requests whose answer is needed; `on_granted` gets the TTL of each new lease."""
     log = environment.log
@@ -65,6 +64,7 @@ def build_state(
         clock=environment.loop.time,
         log=log,
         checks_issue_time=settings.behavior.checks_token_issue_time,
+        cluster_id=recovered.cluster_id,
     )
     applier = Applier(
         store=store,
@@ -73,7 +73,7 @@ def build_state(
         membership=membership,
         v2store=recovered.v2store,
         backend=backend,
-        auth=AuthStore(backend, tokens, on_auth_switch, settings.behavior),
+        auth=AuthStore(backend, tokens, behavior=settings.behavior),
         wall_ns=environment.wall_ns,
         is_awaited=waiting.__contains__,
     )

@@ -12,7 +12,7 @@ from etcdkit.sim.rules.states import StateSummary, summarize
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.apply.v2_requests import V2Answer
-from etcdkit.state.request.proposal import AUTHENTICATE, MEMBERSHIP_KINDS, decode_entry_data
+from etcdkit.state.request.proposal import MEMBERSHIP_KINDS, decode_entry_data
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import KEYS_NAMESPACE
 from etcdkit.storage.backend.bucket_store import ServerBackend
@@ -72,9 +72,6 @@ class ReportingApplier:
             # A restart applies changes of the members again, while the store's revision is already newer.
             assert decode_entry_data(entry.data).kind in MEMBERSHIP_KINDS
             result = None
-        applier = self._state.applier
-        if entry.index <= applier.rebuild_index and applier.applied_kind == AUTHENTICATE:
-            result = None  # a rebuild makes no tokens
         self._unsynced.append((entry, request_id, result, tree, summarize(self._state)))
         if not self._backend.is_wal_unsynced:
             self.report()

@@ -18,15 +18,17 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from etcdkit.api.v3.dispatch import Dispatcher, unary
+from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, unary
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import AuthFailed, AuthNotEnabled, Canceled, EtcdError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb import raft_internal_pb2, rpc_pb2
 from etcdkit.server.requests.password_hashing import PasswordHasher
 from etcdkit.server.requests.service import Service
+from etcdkit.server.requests.token_age import read_for_tokens
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.request import proposal as kinds
+from etcdkit.state.request.auth_info import NO_AUTH_INFO
 from etcdkit.transport.grpc.call import Call
 
 
@@ -65,9 +67,7 @@ class AuthApi:
         self.role_get = self._proposing(kinds.AUTH_ROLE_GET, rpc_pb2.AuthRoleGetRequest)
         self.role_list = self._proposing(kinds.AUTH_ROLE_LIST, rpc_pb2.AuthRoleListRequest)
         self.role_delete = self._proposing(kinds.AUTH_ROLE_DELETE, rpc_pb2.AuthRoleDeleteRequest)
-        self.role_grant_permission = self._proposing(
-            kinds.AUTH_ROLE_GRANT_PERMISSION, rpc_pb2.AuthRoleGrantPermissionRequest
-        )
+        self.role_grant_permission = unary(rpc_pb2.AuthRoleGrantPermissionRequest.FromString, self._grant_permission)
         self.role_revoke_permission = self._proposing(
             kinds.AUTH_ROLE_REVOKE_PERMISSION, rpc_pb2.AuthRoleRevokePermissionRequest
         )
@@ -83,6 +83,19 @@ class AuthApi:
         """Members of etcdkit can read every request, so a cluster of them accepts what earlier releases did."""
         if self._may_have_upstream_peers():
             self._auth.check_proposal(request)
+
+    def _grant_permission(self, call: Call, request: rpc_pb2.AuthRoleGrantPermissionRequest) -> None:
+        self._check_proposal(request)
+        self._dispatcher.answer_later(call, self._grant_if_effective(call, request))
+
+    async def _grant_if_effective(self, call: Call, request: rpc_pb2.AuthRoleGrantPermissionRequest) -> bytes:
+        """Refuse a grant that would report success, and leave a wider permission in place."""
+        await self._service.wait_linearizable()
+        if self._auth.is_admin(auth_info_of(call) or NO_AUTH_INFO):  # others must not learn what the role has
+            self._auth.check_grant(request, is_order_known=not self._may_have_upstream_peers())
+        answer = await self._dispatcher.propose_and_wait(call, kinds.AUTH_ROLE_GRANT_PERMISSION, request)
+        self._auth.check_grant(request, is_order_known=True)  # another grant may have come in between
+        return self._header.complete(answer)
 
     # -- requests with passwords
 
@@ -117,7 +130,7 @@ class AuthApi:
         self._dispatcher.answer_later(call, self._log_in(call, request.name, password))
 
     async def _log_in(self, call: Call, name: bytes, password: bytes) -> bytes:
-        await self._service.wait_linearizable()
+        await read_for_tokens(self._auth, self._service.wait_linearizable)
         while True:
             revision = self._auth.revision
             await self._check_password(call, name, password)

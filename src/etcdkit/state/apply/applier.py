@@ -15,8 +15,7 @@ Rules
   * Their further slices, and compactions, wait while the events of a large revision are encoded. Otherwise watchers
     that are up to date could lose previous values, or be canceled.
   * Streams that lose their permission end before the next entry is applied.
-  * A rebuild applies the entries of days within seconds. So each compaction ends before the next entry, as it did then,
-    and logins make no tokens, which would have expired.
+  * A rebuild applies the entries of days within seconds. So each compaction ends before the next entry, as it did then.
 
 Upstream: server/etcdserver/apply.go.
 """
@@ -310,8 +309,6 @@ class Applier:
             return self._apply_alarm(request)
         if kind == kinds.RANGE:
             return self._store.range(request)
-        if kind == kinds.AUTHENTICATE and index <= self.rebuild_index:
-            return Answer(self._store.current_revision, b"")
         if kinds.AUTH_ENABLE <= kind <= kinds.AUTH_ROLE_REVOKE_PERMISSION:
             return self._apply_auth(kind, request, auth_info, index)
         raise InvariantError(f"a request of kind {kind} reached apply, which knows no such kind")

@@ -1,10 +1,11 @@
 """JSON Web Tokens: signed, so each member can check them without stored state.
 
-    claims     username, revision, exp; and stamp, which upstream ignores
+    claims     username, revision, exp; and stamp and cluster, which upstream ignores
     families   HS (a secret: any bytes), RS, PS, ES and EdDSA (key pairs; with only the public key a member verifies)
 
 The algorithm is the configured one, whatever the token names. A token is valid until it expires or until its user's
 password changes (see `passwords`). For keys, its auth revision is too old once any user, role or permission changes.
+A restore gives the cluster a new ID, which ends the tokens of the old one.
 
 Upstream: server/auth/jwt.go.
 """
@@ -19,6 +20,7 @@ from collections.abc import Callable
 from typing import Any, Final, NamedTuple
 
 from etcdkit.base.errors import EtcdError, unexpected
+from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.state.request.auth_info import AuthInfo
 
@@ -51,6 +53,7 @@ class JwtTokens:
         wall_seconds: Callable[[], float],
         log: logging.Logger,
         checks_issue_time: bool = True,
+        cluster_id: int = 0,
     ) -> None:
         """`signing_key` is None if there is only a public key."""
         import jwt  # a quarter of the start-up time, and few members need it
@@ -64,6 +67,7 @@ class JwtTokens:
         self._wall_seconds = wall_seconds
         self._log = log
         self._checks_issue_time = checks_issue_time
+        self._cluster = format_id(cluster_id)
         self._verified: dict[bytes, _Verified] = {}  # by token
 
     def make_prefix(self) -> bytes:
@@ -90,7 +94,7 @@ class JwtTokens:
             "exp": int(self._wall_seconds() + self._ttl_seconds),
         }
         if stamp:
-            claims["stamp"] = stamp
+            claims |= {"stamp": stamp, "cluster": self._cluster}
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # short secrets: it is the operator's choice, as in etcd
             payload = json.dumps(claims, separators=(",", ":")).encode()
@@ -136,6 +140,10 @@ class JwtTokens:
         if isinstance(revision, bool) or not isinstance(revision, int | float):
             log_warn(self._log, "failed to obtain revision claims from jwt token")
             return None
+        # A token of the user's own signer has no stamp, and may have a claim of this name for another purpose.
+        if "stamp" in claims and claims.get("cluster", self._cluster) != self._cluster:
+            log_warn(self._log, "a JWT token is from another cluster, or from before a restore")
+            return None
         return self._remember(token, username, revision, claims)
 
     def _remember(self, token: bytes, username: str, revision: float, claims: dict[str, Any]) -> _Verified | None:
@@ -158,6 +166,9 @@ class JwtTokens:
 
     def clear(self) -> None:
         """Nothing is stored; a change of the auth revision invalidates the tokens."""
+
+    def note_applied_until(self, moment: float) -> None:
+        """Each token has its own time."""
 
 
 def _make_signatures(algorithm: str) -> Any:

@@ -11,9 +11,10 @@ from __future__ import annotations
 import base64
 import binascii
 from bisect import bisect_left, bisect_right
-from typing import Any
+from typing import Any, Final
 
 from etcdkit.base.errors import (
+    FAILED_PRECONDITION,
     EtcdError,
     InvalidAuthMgmt,
     PermissionNotGiven,
@@ -26,14 +27,24 @@ from etcdkit.base.errors import (
 )
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb import auth_pb2
-from etcdkit.state.auth.grants import ROOT
+from etcdkit.state.auth.grants import READ_WRITE, ROOT
 from etcdkit.state.auth.records import AuthRecords
+
+# Up to this length, Go sorts a role's permissions by insertion, which keeps the order of equal keys.
+STABLE_SORT_MAX: Final = 12
 
 
 class NoPasswordUser(EtcdError):
     """The client gets etcd's raw text."""
 
     text = "auth: authentication failed, password was given for no password user"
+
+
+class WiderPermissionStays(EtcdError):
+    """A grant cannot replace the permission that it should narrow."""
+
+    code = FAILED_PRECONDITION
+    text = "etcdserver: the role would keep its wider permission for this range; revoke that first"
 
 
 class AuthManagement:
@@ -117,6 +128,21 @@ class AuthManagement:
             granted = auth_pb2.Permission(permType=wanted.permType, key=wanted.key, range_end=wanted.range_end)
             role.keyPermission.insert(bisect_right(role.keyPermission, wanted.key, key=_key_of), granted)
         self._records.put_role(role)
+
+    def check_grant(self, request: Any, *, is_order_known: bool) -> None:
+        """Raise WiderPermissionStays if `grant_permission` would not take away what the request leaves out.
+
+        That method must do what upstream and earlier releases do, so the proposer refuses instead. Upstream members may
+        have another first permission for a key, unless `is_order_known`.
+        """
+        role, wanted = self._records.find_role(request.name), request.perm
+        if role is None or wanted.permType == READ_WRITE:
+            return
+        namesakes = [known for known in role.keyPermission if known.key == wanted.key]
+        is_first_known = is_order_known or len(role.keyPermission) <= STABLE_SORT_MAX or len(namesakes) == 1
+        for known in namesakes[1:] if is_first_known else namesakes:
+            if known.range_end == wanted.range_end and known.permType != wanted.permType:
+                raise WiderPermissionStays
 
     def revoke_permission(self, request: Any) -> None:
         role = self._records.get_role(request.role)

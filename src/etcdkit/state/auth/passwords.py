@@ -1,8 +1,10 @@
 """Each user's current password, as far as tokens need it: a token ends with the password that it was issued for.
 
-The store does not record when a password was set, and must stay equal to upstream's. So this is in memory only. After a
-restart or a snapshot, a member knows only that a password is at least as old as that state. For an older JWT, the stamp
-in the token decides. Upstream's tokens have no stamp, so their users must log in again.
+If a token has a stamp, as our JWTs do, that decides: a restore uses auth revisions again, but no password hash.
+
+For other tokens, the auth revision decides. The store does not record when a password was set, and must stay equal to
+upstream's. So after a restart or a snapshot, a member knows only that a password is at least as old as that state, and
+the users of upstream's older JWTs must log in again.
 """
 
 from __future__ import annotations
@@ -64,4 +66,5 @@ class CurrentPasswords:
         known = self._by_user.get(auth_info.username)
         if known is None:
             return False
-        return auth_info.revision >= known.since_revision or self._tokens.find_stamp(token) == known.stamp
+        stamp = self._tokens.find_stamp(token)
+        return auth_info.revision >= known.since_revision if stamp is None else stamp == known.stamp

@@ -52,22 +52,15 @@ from etcdkit.storage.backend.bucket_store import BucketStore
 
 # Users may read their own record and their own roles: `_describe_user` and `_describe_role` check that.
 _FOR_USERS_TOO: Final = frozenset({kinds.AUTHENTICATE, kinds.AUTH_USER_GET, kinds.AUTH_ROLE_GET})
+# Above every index of the log.
+_UNKNOWN_INDEX: Final = 1 << 64
 
 
 class AuthStore:
     """Authentication and permissions of the cluster, as this member knows them."""
 
-    def __init__(
-        self,
-        backend: BucketStore,
-        tokens: Tokens | None = None,
-        on_switch: Callable[[], None] | None = None,
-        behavior: Behavior = V3_5,
-    ) -> None:
-        """`on_switch` is called when authentication is turned on or off.
-
-        Members may differ in `behavior`, so it decides only the answers to requests that change nothing.
-        """
+    def __init__(self, backend: BucketStore, tokens: Tokens | None = None, behavior: Behavior = V3_5) -> None:
+        """Members may differ in `behavior`, so it decides only the answers to requests that change nothing."""
         self._behavior = behavior
         self._records = AuthRecords(backend)
         self._management = AuthManagement(self._records)
@@ -78,7 +71,7 @@ class AuthStore:
         self._grants: dict[bytes, Grants] = {}  # by user name
         self._own_auth_info = NO_AUTH_INFO
         self.open_streams = OpenStreams()
-        self.on_switch = on_switch or _do_nothing
+        self.on_switch: Callable[[], None] = _do_nothing  # called when authentication is turned on or off
         self.recover()
 
     def recover(self) -> None:
@@ -170,9 +163,18 @@ class AuthStore:
     def find_token(self, token: bytes) -> AuthInfo | None:
         """Return the user of a token; None if it is unknown or has ended. Apply must not use it: members may differ."""
         auth_info = self.tokens.find(token, self.revision)
-        if auth_info is None or auth_info.revision >= self.revision:
+        if auth_info is None or (auth_info.revision >= self.revision and self.tokens.find_stamp(token) is None):
             return auth_info
-        return auth_info if self._passwords.is_current(token, auth_info) else None
+        is_current = auth_info.revision <= self.revision and self._passwords.is_current(token, auth_info)
+        return auth_info if is_current else None
+
+    def pending_index(self, token: bytes) -> int:
+        """Return the index that must be applied before an unknown token is invalid; 0: it is invalid already."""
+        if self.tokens.find_stamp(token) is None:
+            return self.tokens.pending_index(token)
+        # A JWT with a later revision: this member lags, or a restore has taken that revision back.
+        auth_info = self.tokens.find(token, self.revision)
+        return _UNKNOWN_INDEX if auth_info is not None and auth_info.revision > self.revision else 0
 
     def find_token_again(self, token: bytes, earlier: AuthInfo) -> AuthInfo | None:
         """As `find_token`, which has returned `earlier` before a wait. The token may have expired since then."""
@@ -200,6 +202,10 @@ class AuthStore:
         """Raise EtcdError if an upstream member of our version could not read the request in the log."""
         if self._behavior.needs_utf8_names:
             check_text_fields(request, self._records)
+
+    def check_grant(self, request: Any, *, is_order_known: bool) -> None:
+        """Raise EtcdError if a grant would leave a wider permission for the same range in place."""
+        self._management.check_grant(request, is_order_known=is_order_known)
 
     # -- apply
 

@@ -47,13 +47,14 @@ def make_tokens(
     log: logging.Logger,
     wall_seconds: Callable[[], float] = time.time,
     checks_issue_time: bool = True,
+    cluster_id: int = 0,
 ) -> Tokens:
     """Return the tokens that --auth-token describes. Raise TokenOptionsError."""
     kind, options = _split(text, log)
     if kind == "simple":
         return SimpleTokens(clock=clock, choose=secrets.choice, ttl_seconds=ttl_seconds)
     if kind == "jwt":
-        return _make_jwt(options, wall_seconds, log, checks_issue_time=checks_issue_time)
+        return _make_jwt(options, wall_seconds, log, checks_issue_time=checks_issue_time, cluster_id=cluster_id)
     if not kind:
         return NoTokens()
     log_warn(log, "unknown token type", type=kind, error=INVALID_OPTIONS)
@@ -73,7 +74,12 @@ def _split(text: str, log: logging.Logger) -> tuple[str, dict[str, str]]:
 
 
 def _make_jwt(
-    options: dict[str, str], wall_seconds: Callable[[], float], log: logging.Logger, *, checks_issue_time: bool
+    options: dict[str, str],
+    wall_seconds: Callable[[], float],
+    log: logging.Logger,
+    *,
+    checks_issue_time: bool,
+    cluster_id: int,
 ) -> Tokens:
     try:
         ttl_seconds = _read_ttl(options.get("ttl", ""))
@@ -101,6 +107,7 @@ def _make_jwt(
     tokens = JwtTokens(
         algorithm=method,
         checks_issue_time=checks_issue_time,
+        cluster_id=cluster_id,
         signing_key=signing_key,
         verifying_key=verifying_key,
         ttl_seconds=ttl_seconds,

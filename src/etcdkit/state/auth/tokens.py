@@ -2,7 +2,9 @@
 
     made by     the proposer: letters that cannot be guessed; the index is the one before the entry that creates it
     kept by     every member, in memory: a restart invalidates them
-    valid for   300 s (--auth-token-ttl) since they were last used
+    valid for   300 s (--auth-token-ttl) since they were last used, or since the login
+
+A member that catches up applies old logins. Their time counts from when it was last up to date (`token_age`).
 
 The index tells a member that has not applied that entry yet that the token may still be valid. It is not secret, and is
 not compared here. Go's members compare it, and up to 3.5.2 they expect the index of the entry itself.
@@ -12,6 +14,7 @@ Upstream: server/auth/simple_token.go.
 
 from __future__ import annotations
 
+import math
 import string
 from collections.abc import Callable
 from typing import Final, Protocol
@@ -24,6 +27,8 @@ PREFIX_LETTERS: Final = 16
 TTL_SECONDS_DEFAULT: Final = 300.0
 # A u64 has no more digits.
 INDEX_DIGITS_MAX: Final = 20
+# How often a member makes sure that it is up to date; with a short TTL, ten times in each.
+NEWS_SECONDS_MAX: Final = 1.0
 
 
 class Tokens(Protocol):
@@ -53,6 +58,9 @@ class Tokens(Protocol):
     def clear(self) -> None:
         """Invalidate all tokens."""
 
+    def note_applied_until(self, moment: float) -> None:
+        """This member has applied all that was committed before `moment`, a time of the event loop."""
+
 
 class NoTokens:
     """--auth-token= without a kind: no client can log in."""
@@ -81,6 +89,9 @@ class NoTokens:
     def clear(self) -> None:
         """There are none."""
 
+    def note_applied_until(self, moment: float) -> None:
+        """There are none."""
+
 
 class _Simple:
     __slots__ = ("auth_info", "expires_at")
@@ -106,9 +117,19 @@ class SimpleTokens:
         self._ttl_seconds = ttl_seconds if ttl_seconds > 0 else TTL_SECONDS_DEFAULT
         self._by_prefix: dict[bytes, _Simple] = {}
         self._sweep_at = 0.0
+        self._news_seconds = min(NEWS_SECONDS_MAX, self._ttl_seconds / 10)
+        self.up_to_date_at = math.inf  # no login that is applied from now on is older
 
     def __len__(self) -> int:
         return len(self._by_prefix)
+
+    @property
+    def needs_news(self) -> bool:
+        """Whether it is time for the next `note_applied_until`."""
+        return self._clock() >= self.up_to_date_at + self._news_seconds
+
+    def note_applied_until(self, moment: float) -> None:
+        self.up_to_date_at = max(self.up_to_date_at, moment)
 
     def make_prefix(self) -> bytes:
         return "".join(self._choose(LETTERS) for _ in range(PREFIX_LETTERS)).encode()
@@ -117,7 +138,10 @@ class SimpleTokens:
         now = self._clock()
         if now >= self._sweep_at:
             self._sweep(now)
-        self._by_prefix[prefix] = _Simple(AuthInfo(username, revision), now + self._ttl_seconds)
+        # With the allowance for two reads, a healthy member gives each token its whole time.
+        expires_at = min(now, self.up_to_date_at + 2 * self._news_seconds) + self._ttl_seconds
+        if expires_at > now:
+            self._by_prefix[prefix] = _Simple(AuthInfo(username, revision), expires_at)
         return b"%s.%d" % (prefix, index - 1)
 
     def _sweep(self, now: float) -> None:

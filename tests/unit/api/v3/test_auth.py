@@ -6,6 +6,8 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from etcdkit.api.dashboard.app import TOKEN_HEADER
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.auth_pb2 import User, UserAddOptions
@@ -172,5 +174,32 @@ def test_bytes_that_are_no_request(tmp_path: Path) -> None:
                 handler: Any = world.api.methods[path].handler
                 handler(call)
                 assert call.status is not None and call.status[0] == 13, path
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("earlier", [[], [b""], [b"", b"z"]], ids=["alone", "second", "third"])
+def test_a_grant_that_narrows_takes_effect_or_is_refused(tmp_path, earlier):
+    def grant(access, range_end):
+        return pb.AuthRoleGrantPermissionRequest(
+            name=b"r", perm={"permType": access, "key": b"p", "range_end": range_end}
+        )
+
+    async def scenario():
+        async with open_auth_world(tmp_path) as world:
+            await world.switch_on()
+            for request in (*(grant("READ", end) for end in earlier), grant("READWRITE", b"q")):
+                await world.ask("Auth/RoleGrantPermission", request, "root")
+            narrow, revision = grant("READ", b"q"), world.server.auth.revision
+            assert await world.refusal("Auth/RoleGrantPermission", narrow, "u") == "permission denied"
+            if earlier:
+                assert "revoke that first" in await world.refusal("Auth/RoleGrantPermission", narrow, "root")
+                assert world.server.auth.revision == revision
+                revoke = pb.AuthRoleRevokePermissionRequest(role=b"r", key=b"p", range_end=b"q")
+                await world.ask("Auth/RoleRevokePermission", revoke, "root")
+            for _ in range(2):  # a script may run twice
+                await world.ask("Auth/RoleGrantPermission", narrow, "root")
+            assert await world.refusal("KV/Put", pb.PutRequest(key=b"p1"), "u") == "permission denied"
+            await world.ask("KV/Range", pb.RangeRequest(key=b"p1"), "u")
 
     asyncio.run(scenario())

@@ -79,11 +79,15 @@ def test_only_the_tokens_of_the_changed_user_end(backend, kind, way, changes):
         assert store.find_token(new).username == b"ops"
 
 
-def test_a_member_that_lags_accepts_the_jwt_of_a_new_password(backend):
+def test_a_member_that_lags_accepts_the_jwt_of_a_new_password_after_it_has_caught_up(backend):
     lagging, leader = start(backend, "jwt"), start(backend, "jwt")
     apply(leader, PASSWORD)
+    token = log_in(leader, b"ops", "jwt")
 
-    assert lagging.find_token(log_in(leader, b"ops", "jwt")).username == b"ops"
+    assert lagging.find_token(token) is None
+    assert lagging.pending_index(token) > 0, "so the call waits for a linearizable read"
+    lagging.recover()
+    assert lagging.find_token(token).username == b"ops"
 
 
 def test_an_entry_that_another_member_accepted_with_an_old_jwt_is_applied(backend):

@@ -101,3 +101,16 @@ def test_no_tokens_at_all() -> None:
         tokens.make_prefix()
     with pytest.raises(AuthFailed):
         tokens.assign(b"u", 1, b"", 1)
+
+
+@pytest.mark.parametrize(("behind", "lifetime"), [(0, 300), (2, 300), (102, 200), (302, 0), (9000, 0)])
+def test_a_login_that_is_applied_late_gets_no_new_lifetime(behind, lifetime):
+    world = World()
+    world.tokens.up_to_date_at = world.now - behind
+    world.tokens.note_applied_until(world.now - 10_000)  # a slow read ends after a later one
+    first, second = world.log_in(), world.log_in()
+
+    world.now += max(0, lifetime - 1)
+    assert world.user_of(first) == (b"u" if lifetime else None)
+    world.now += 1
+    assert world.user_of(second) is None

@@ -81,7 +81,7 @@ class Authenticator:
     def pending_index(self, call: Call) -> int:
         """Return the index that must be applied before an unknown token is invalid; 0: it is invalid already."""
         token = token_of(call)
-        return 0 if token is None else self._auth.tokens.pending_index(token)
+        return 0 if token is None else self._auth.pending_index(token)
 
     def _by_certificate(self, call: Call) -> AuthInfo:
         name = self._common_name(call)
