@@ -14,11 +14,13 @@ from functools import partial
 from typing import Any, TypeVar
 
 from etcdkit.transport.dial.aio_handshake import handshake
+from etcdkit.transport.dial.chains import read_chains
 from etcdkit.transport.dial.context import WRONG_NAME
 from etcdkit.transport.dial.reasons import is_from_openssl, logged_reason
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.tls.connection import DialedConnection, TlsConnection
 from etcdkit.transport.tls.credentials import Credentials, TlsFilesError
+from etcdkit.transport.tls.open_connections import OpenConnections
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 
@@ -38,6 +40,7 @@ class TlsClient:
         self.local_address = (local_ip, 0) if local_ip else None
         self.credentials = credentials
         self.loop = loop
+        self._revocable = OpenConnections(credentials.revoked, loop) if credentials.revoked else None
 
     async def connect(self, host: str, port: int, factory: Callable[[], ProtocolT], *, name: str = "") -> ProtocolT:
         """Like `open`, over TCP. The certificate must have `name`, or else `host`."""
@@ -77,3 +80,6 @@ class TlsClient:
             raise
         if error is not None:
             raise error if is_from_openssl(error) else HandshakeFailed(logged_reason(error))
+        revoked, tls = self.credentials.revoked, connection.get_extra_info("ssl_object")
+        if revoked is not None and self._revocable is not None and tls is not None and tls.getpeercert():
+            self._revocable.add(connection, partial(revoked.check_server, read_chains(tls)[0]))

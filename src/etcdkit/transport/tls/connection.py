@@ -58,6 +58,12 @@ class TlsConnection(asyncio.Protocol):
         self._is_writing_paused = False
         self._broken: ConnectionResetError | None = None  # Why this side dropped the connection.
 
+    @property
+    def remote_address(self) -> str:
+        """For the log; empty on a unix socket."""
+        peer = self.get_extra_info("peername")
+        return f"{peer[0].removeprefix('::ffff:')}:{peer[1]}" if isinstance(peer, tuple) else ""
+
     # -- what each side does in its own way
 
     def _begin(self, first_bytes: bytes) -> None:

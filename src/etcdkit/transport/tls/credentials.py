@@ -93,7 +93,7 @@ class Credentials:
         self.client_context()
         try:
             if self.revoked is not None:
-                self.revoked.check([])
+                self.revoked.refresh()
         except TlsRefused as error:
             log_warn(self._log, "every certificate is refused until the CRL file can be read", error=str(error))
 
@@ -242,6 +242,7 @@ class Credentials:
     def _check_server(self, certificate: Certificate, sent: Sequence[X509Fields]) -> None:
         self.check_allowed_name(certificate)
         if self.revoked is not None:
+            self.revoked.refresh()
             self.revoked.check_server(sent)
 
     def _set_common(self, context: ssl.SSLContext) -> None:

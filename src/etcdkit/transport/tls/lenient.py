@@ -25,6 +25,7 @@ from etcdkit.base.x509 import ADDRESS, CLIENT_AUTH, DNS, X509Fields, find_namesa
 from etcdkit.transport.dial.chains import WRONG_PURPOSE, check_chain, read_chain, verify_error
 from etcdkit.transport.dial.context import WRONG_ISSUER
 from etcdkit.transport.tls.files import KeyPair
+from etcdkit.transport.tls.revocation import CertificateId, identify
 
 _BYTES_AT_ONCE: Final = 64 * 1024
 # OpenSSL has one error queue for each thread. pyOpenSSL leaves a failed signature check in it, and the next read of
@@ -71,7 +72,7 @@ class LenientContext:
     def wrap_bio(self, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, *, server_side: bool) -> ssl.SSLObject:
         return cast(ssl.SSLObject, _LenientSide(self, incoming, outgoing))
 
-    def note_handshake(self, tls: _LenientSide) -> list[int]:
+    def note_handshake(self, tls: _LenientSide) -> list[CertificateId]:
         """Verify the client's chain, and return the serial numbers of all that it sent. Raise an SSLError."""
         own, others = tls.inner.get_peer_certificate(), tls.inner.get_peer_cert_chain() or []
         assert own is not None
@@ -79,7 +80,7 @@ class LenientContext:
         for store in self._stores:
             try:
                 check_chain(_read(crypto.X509StoreContext(store, own, others).get_verified_chain()), CLIENT_AUTH)
-                return [each.serial for each in _read([own, *others])]
+                return identify(_read([own, *others]))
             except crypto.X509StoreContextError as error:
                 errors.append(verify_error(str(error)))
             finally:

@@ -1,16 +1,19 @@
 """The list of revoked certificates (CRL): serial numbers, compared after the handshake, as in etcd.
 
 Like etcd, it does not check the list's signature or age; OpenSSL's own check would need a current list of every issuer.
-The file is checked for changes at each handshake. If it cannot be read, every certificate is refused.
+The file is checked for changes at each handshake. If it cannot be read, every new connection is refused.
+
+A file may have several lists. CAs may use the same serial numbers, so if it has lists of a certificate's own issuer,
+only those count. Otherwise all lists count for a client, as in etcd, and none for a server.
 """
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from etcdkit.base.log import log_warn
+from etcdkit.base import asn1
 from etcdkit.base.pem import read_blocks
 from etcdkit.base.x509 import X509Fields
 from etcdkit.transport.dial.from_files import FileState, file_state
@@ -24,43 +27,52 @@ CRL_BYTES_MAX: Final = 64 * 1024 * 1024
 _PEM_BEGIN: Final = b"-----BEGIN X509 CRL-----"
 
 
+class CertificateId(NamedTuple):
+    """What a list knows of a certificate."""
+
+    issuer: bytes
+    serial: int
+
+
+def identify(chain: Sequence[X509Fields]) -> list[CertificateId]:
+    return [CertificateId(each.issuer, each.serial) for each in chain]
+
+
+class _List(NamedTuple):
+    issuer: Name
+    encoded_issuer: bytes  # as in X509Fields
+    serials: frozenset[int]
+
+
 class RevocationList:
-    """The file of `--client-crl-file` or `--peer-crl-file`."""
+    """The file of `--client-crl-file` or `--peer-crl-file`. The checks use the lists that `refresh` has last read."""
 
-    def __init__(self, path: str, log: logging.Logger | None = None) -> None:
+    def __init__(self, path: str, log: logging.Logger) -> None:
         self._path = path
-        self._log = log
+        self.log = log
         self._state: FileState | None = None
-        self._serials: frozenset[int] = frozenset()
-        self._issuer: Name | None = None
+        self._lists: list[_List] = []
 
-    def check(self, serials: list[int]) -> None:
-        """Raise TlsRefused if one of `serials` is in the list, or if the list cannot be read."""
-        self._refresh()
-        for serial in serials:
-            if serial in self._serials:
-                raise TlsRefused(f"transport: certificate serial {serial:x} revoked")
+    def check_client(self, chain: Sequence[CertificateId]) -> None:
+        """Raise TlsRefused if one of the certificates is revoked."""
+        for issuer, serial in chain:
+            own = [each for each in self._lists if each.encoded_issuer == issuer]
+            if any(serial in each.serials for each in own or self._lists):
+                raise _revoked(serial)
 
     def check_server(self, chain: Sequence[X509Fields]) -> None:
-        """Like `check`, but only for certificates from the list's issuer: servers may have a CA of their own."""
-        self._refresh()
-        listed = [each for each in chain if each.serial in self._serials]
-        self.check([each.serial for each in listed if self._may_have_issued(each)])
+        """Like `check_client`, but only by the issuer's lists: servers may have a CA of their own."""
+        for certificate in chain:
+            for each in self._lists:
+                if certificate.serial in each.serials and _may_have_issued(each.issuer, certificate):
+                    raise _revoked(certificate.serial)
 
-    def _may_have_issued(self, certificate: X509Fields) -> bool:
-        from cryptography import x509
-
-        try:
-            return x509.load_der_x509_certificate(certificate.der).issuer == self._issuer
-        except ValueError:
-            return True
-
-    def _refresh(self) -> None:
+    def refresh(self) -> None:
+        """Read the file if it has changed. Raise TlsRefused if it cannot be read."""
         try:
             state = file_state(self._path)
             if state != self._state:
-                found = _read(self._path, self._log)
-                self._serials, self._issuer = frozenset(entry.serial_number for entry in found), found.issuer
+                self._lists = [_summarize(each) for each in _read(self._path)]
                 self._state = state
         except OSError as error:
             raise TlsRefused(f"open {self._path}: {(error.strerror or str(error)).lower()}") from None
@@ -68,7 +80,25 @@ class RevocationList:
             raise TlsRefused(f"{self._path}: {error}") from None
 
 
-def _read(path: str, log: logging.Logger | None) -> CertificateRevocationList:
+def _revoked(serial: int) -> TlsRefused:
+    return TlsRefused(f"transport: certificate serial {serial:x} revoked")
+
+
+def _may_have_issued(issuer: Name, certificate: X509Fields) -> bool:
+    from cryptography import x509
+
+    try:
+        return x509.load_der_x509_certificate(certificate.der).issuer == issuer
+    except ValueError:
+        return True
+
+
+def _summarize(found: CertificateRevocationList) -> _List:
+    encoded_issuer = asn1.first(found.issuer.public_bytes()).expect(asn1.SEQUENCE)
+    return _List(found.issuer, encoded_issuer, frozenset(entry.serial_number for entry in found))
+
+
+def _read(path: str) -> list[CertificateRevocationList]:
     # Imported here because the library is large and most members have no such list.
     from cryptography import x509
 
@@ -78,9 +108,7 @@ def _read(path: str, log: logging.Logger | None) -> CertificateRevocationList:
         raise ValueError(f"larger than {CRL_BYTES_MAX} bytes")
     # A damaged block is not skipped: it may be the list that revokes.
     lists = [block or b"" for block in read_blocks(content) if block is None or block.startswith(_PEM_BEGIN)]
-    if len(lists) > 1 and lists[0] and log is not None:
-        log_warn(log, "the CRL file has several lists; only the first one is used", path=path)
     try:
-        return x509.load_pem_x509_crl(lists[0]) if lists else x509.load_der_x509_crl(content)
+        return [x509.load_pem_x509_crl(each) for each in lists] or [x509.load_der_x509_crl(content)]
     except ValueError:
         raise ValueError("not a complete certificate revocation list in PEM or DER") from None

@@ -8,7 +8,7 @@ Checks, in etcd's order
     handshake                  a certificate from a trusted CA, if one is required
     allowed name               --peer-cert-allowed-cn, or -hostname
     addresses of peers         the certificate's addresses and names against the remote address
-    revocation                 serial numbers against the CRL
+    revocation                 serial numbers against the CRL; again while the connection is open
 
 OpenSSL finishes the handshake before the last three checks can run. So a client that they refuse sees its connection
 end; etcd's clients see a TLS alert if the name is not allowed. For resumed sessions see `sessions`.
@@ -33,6 +33,7 @@ from etcdkit.transport.tls.addresses import check_address
 from etcdkit.transport.tls.connection import TlsConnection
 from etcdkit.transport.tls.credentials import Credentials
 from etcdkit.transport.tls.handshake_limiter import HandshakeLimiter
+from etcdkit.transport.tls.open_connections import OpenConnections
 
 # The extension `server_name` in a ClientHello: its type, three nested lengths, and a name. It is only for the log.
 # Python's callback for it fails the handshake if the name is not ASCII.
@@ -61,6 +62,7 @@ class TlsServer:
         self.refusal_text = f"rejected connection on {endpoint} endpoint"
         self.checks_addresses = checks_addresses and not credentials.settings.skip_client_san_verification
         self.unfinished: set[_Accepted] = set()  # Connections whose handshake has not ended.
+        self.revocable = OpenConnections(credentials.revoked, loop) if credentials.revoked else None
 
     def connection(self, make_app: Callable[[], asyncio.Protocol]) -> TlsConnection:
         """Return the protocol of a connection that was just accepted."""
@@ -98,13 +100,16 @@ class _Accepted(TlsConnection):
 
     def _check(self) -> partial[None] | None:
         tls: Any = self._tls
-        credentials, serials, certificate = self._server.credentials, tls.context.note_handshake(tls), tls.getpeercert()
+        credentials, chain, certificate = self._server.credentials, tls.context.note_handshake(tls), tls.getpeercert()
         credentials.check_allowed_name(certificate or {})
         later = None
         if self._server.checks_addresses and certificate:
             later = check_address(certificate, str((self.get_extra_info("peername") or ("",))[0]))
-        if credentials.revoked is not None and certificate:
-            credentials.revoked.check(serials)
+        revoked, revocable = credentials.revoked, self._server.revocable
+        if revoked is not None and revocable is not None and certificate:
+            revoked.refresh()
+            revoked.check_client(chain)
+            revocable.add(self, partial(revoked.check_client, chain))
         return later
 
     def _ended(self, error: BaseException | None) -> None:
@@ -119,8 +124,7 @@ class _Accepted(TlsConnection):
             if certificate := self._tls and self._tls.getpeercert():
                 names = alternative_names(certificate)
                 fields = {"ip_addresses": names.addresses, "dns_names": names.dns}
-        peer = self.get_extra_info("peername")
-        where = f"{peer[0].removeprefix('::ffff:')}:{peer[1]}" if isinstance(peer, tuple) else ""
+        where = self.remote_address
         reason = logged_reason(error)
         # Port scanners and health checks that connect and close at once must not fill the log.
         log = log_debug if reason == "EOF" else log_warn

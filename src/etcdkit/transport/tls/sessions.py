@@ -24,8 +24,9 @@ from etcdkit.base.x509 import CLIENT_AUTH
 from etcdkit.transport.dial.chains import check_chain, read_chains
 from etcdkit.transport.dial.standard_context import StandardContext
 from etcdkit.transport.tls.errors import TlsRefused
+from etcdkit.transport.tls.revocation import CertificateId, identify
 
-# Different client certificates that one context remembers, in about 3 MB. Then it is replaced.
+# Different client certificates that one context remembers, in about 5 MB. Then it is replaced.
 CERTIFICATES_MAX: Final = 10_000
 
 
@@ -33,7 +34,7 @@ class ServerContext(StandardContext):
     """See the top of the file."""
 
     def __init__(self, protocol: int) -> None:
-        self._serials: dict[bytes, list[int]] = {}  # By the hash of the client's certificate.
+        self._serials: dict[bytes, list[CertificateId]] = {}  # By the hash of the client's certificate.
         self._expires_at = math.inf
 
     @property
@@ -41,7 +42,7 @@ class ServerContext(StandardContext):
         """Whether its sessions must not be resumed any more."""
         return time.time() >= self._expires_at or len(self._serials) >= CERTIFICATES_MAX
 
-    def note_handshake(self, tls: ssl.SSLObject) -> list[int]:
+    def note_handshake(self, tls: ssl.SSLObject) -> list[CertificateId]:
         """Remember a finished handshake; return the serial numbers of the client's chain. Raise an SSLError."""
         certificate = tls.getpeercert(binary_form=True)
         if certificate is None:
@@ -51,7 +52,7 @@ class ServerContext(StandardContext):
             sent, verified = read_chains(tls)
             check_chain(verified, CLIENT_AUTH)
             self._expires_at = min(self._expires_at, *(each.expiry for each in verified))
-            self._serials[key] = [each.serial for each in sent]
+            self._serials[key] = identify(sent)
         elif key not in self._serials:
             raise TlsRefused("tls: the resumed session has no verified certificate chain")
         return self._serials[key]
