@@ -85,12 +85,12 @@ if TYPE_CHECKING:
     from etcdkit.client.aio.auth import AsyncAuth as AsyncAuth
     from etcdkit.client.aio.client import AsyncClient as AsyncClient
     from etcdkit.client.aio.cluster import AsyncCluster as AsyncCluster
+    from etcdkit.client.aio.election import AsyncElection as AsyncElection
+    from etcdkit.client.aio.election import AsyncLeadership as AsyncLeadership
     from etcdkit.client.aio.jobs import AsyncJob as AsyncJob
     from etcdkit.client.aio.jobs import AsyncJobQueue as AsyncJobQueue
     from etcdkit.client.aio.keys import AsyncKeyHistory as AsyncKeyHistory
     from etcdkit.client.aio.lease import AsyncLease as AsyncLease
-    from etcdkit.client.aio.lock import AsyncElection as AsyncElection
-    from etcdkit.client.aio.lock import AsyncLeadership as AsyncLeadership
     from etcdkit.client.aio.lock import AsyncLock as AsyncLock
     from etcdkit.client.aio.maintenance import AsyncMaintenance as AsyncMaintenance
     from etcdkit.client.aio.mirror import AsyncMirror as AsyncMirror
@@ -98,6 +98,7 @@ if TYPE_CHECKING:
     from etcdkit.client.aio.runtime import AsyncFlag as AsyncFlag
     from etcdkit.client.aio.semaphore import AsyncSemaphore as AsyncSemaphore
     from etcdkit.client.aio.semaphore import AsyncSlot as AsyncSlot
+    from etcdkit.client.aio.settings import AsyncSettings as AsyncSettings
     from etcdkit.client.aio.stm import AsyncStm as AsyncStm
     from etcdkit.client.aio.txn import AsyncTxn as AsyncTxn
     from etcdkit.client.aio.watch import AsyncWatch as AsyncWatch
@@ -105,6 +106,7 @@ if TYPE_CHECKING:
     from etcdkit.client.core.failure import is_transient as is_transient
     from etcdkit.client.errors import Closed as Closed
     from etcdkit.client.errors import Conflict as Conflict
+    from etcdkit.client.errors import InvalidSettings as InvalidSettings
     from etcdkit.client.errors import LeaseLost as LeaseLost
     from etcdkit.client.errors import NotSent as NotSent
     from etcdkit.client.errors import OutcomeUnknown as OutcomeUnknown
@@ -127,12 +129,12 @@ if TYPE_CHECKING:
     from etcdkit.client.sync.auth import Auth as Auth
     from etcdkit.client.sync.client import Client as Client
     from etcdkit.client.sync.cluster import Cluster as Cluster
+    from etcdkit.client.sync.election import Election as Election
+    from etcdkit.client.sync.election import Leadership as Leadership
     from etcdkit.client.sync.jobs import Job as Job
     from etcdkit.client.sync.jobs import JobQueue as JobQueue
     from etcdkit.client.sync.keys import KeyHistory as KeyHistory
     from etcdkit.client.sync.lease import Lease as Lease
-    from etcdkit.client.sync.lock import Election as Election
-    from etcdkit.client.sync.lock import Leadership as Leadership
     from etcdkit.client.sync.lock import Lock as Lock
     from etcdkit.client.sync.maintenance import Maintenance as Maintenance
     from etcdkit.client.sync.mirror import Mirror as Mirror
@@ -140,6 +142,7 @@ if TYPE_CHECKING:
     from etcdkit.client.sync.runtime import Flag as Flag
     from etcdkit.client.sync.semaphore import Semaphore as Semaphore
     from etcdkit.client.sync.semaphore import Slot as Slot
+    from etcdkit.client.sync.settings import Settings as Settings
     from etcdkit.client.sync.stm import Stm as Stm
     from etcdkit.client.sync.txn import Txn as Txn
     from etcdkit.client.sync.watch import Watch as Watch
@@ -175,34 +178,38 @@ _NAMES = {
     "client.aio.auth": "AsyncAuth",
     "client.aio.client": "AsyncClient",
     "client.aio.cluster": "AsyncCluster",
+    "client.aio.election": "AsyncElection AsyncLeadership",
     "client.aio.jobs": "AsyncJob AsyncJobQueue",
     "client.aio.keys": "AsyncKeyHistory",
     "client.aio.lease": "AsyncLease",
-    "client.aio.lock": "AsyncElection AsyncLeadership AsyncLock",
+    "client.aio.lock": "AsyncLock",
     "client.aio.maintenance": "AsyncMaintenance",
     "client.aio.mirror": "AsyncMirror",
     "client.aio.registration": "AsyncRegistration",
     "client.aio.runtime": "AsyncFlag",
     "client.aio.semaphore": "AsyncSemaphore AsyncSlot",
+    "client.aio.settings": "AsyncSettings",
     "client.aio.stm": "AsyncStm",
     "client.aio.txn": "AsyncTxn",
     "client.aio.watch": "AsyncWatch",
     "client.core.failure": "explain is_transient",
-    "client.errors": "Closed Conflict LeaseLost NotSent OutcomeUnknown Restored Unreachable",
+    "client.errors": "Closed Conflict InvalidSettings LeaseLost NotSent OutcomeUnknown Restored Unreachable",
     "client.operations": "Condition Field Operation TxnResult create delete exists get missing mod put value version",
     "client.rpc.errors": "InvalidEndpoint",
     "client.sync.auth": "Auth",
     "client.sync.client": "Client",
     "client.sync.cluster": "Cluster",
+    "client.sync.election": "Election Leadership",
     "client.sync.jobs": "Job JobQueue",
     "client.sync.keys": "KeyHistory",
     "client.sync.lease": "Lease",
-    "client.sync.lock": "Election Leadership Lock",
+    "client.sync.lock": "Lock",
     "client.sync.maintenance": "Maintenance",
     "client.sync.mirror": "Mirror",
     "client.sync.registration": "Registration",
     "client.sync.runtime": "Flag",
     "client.sync.semaphore": "Semaphore Slot",
+    "client.sync.settings": "Settings",
     "client.sync.stm": "Stm",
     "client.sync.txn": "Txn",
     "client.sync.watch": "Watch",

@@ -6,7 +6,7 @@ import warnings
 from importlib import import_module
 from typing import Any
 
-from etcdkit.base.errors import ABORTED, CANCELED, UNAVAILABLE, Compacted, EtcdError, PossiblyApplied
+from etcdkit.base.errors import ABORTED, CANCELED, INVALID_ARGUMENT, UNAVAILABLE, Compacted, EtcdError, PossiblyApplied
 
 
 class Unreachable(EtcdError):
@@ -44,6 +44,13 @@ class Closed(EtcdError):
 
     code = CANCELED
     text = "the watch is closed"
+
+
+class InvalidSettings(EtcdError):
+    """The keys of `client.settings` do not fit the model. The text names the keys, and never shows a value."""
+
+    code = INVALID_ARGUMENT
+    text = "the settings are invalid"
 
 
 class Conflict(EtcdError):

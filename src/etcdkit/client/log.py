@@ -23,5 +23,12 @@ def logger() -> logging.Logger:
     return found
 
 
+def settings_logger() -> logging.Logger:
+    """It has no handler, so `logging` writes its warnings to standard error until the program configures one."""
+    import logging
+
+    return logging.getLogger("etcdkit.settings")
+
+
 def log_retry(path: bytes, error: EtcdError) -> None:
     logger().info("repeating %s after: %s", path.rpartition(b"/")[2].decode(), error.reason or error.text)

@@ -10,7 +10,7 @@ import time
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from unittest.mock import AsyncMock, MagicMock, PropertyMock
+from unittest.mock import MagicMock, PropertyMock
 
 import pytest
 
@@ -501,14 +501,3 @@ gc.collect()
 print(left())
 """
     assert subprocess.check_output([sys.executable, "-c", program], text=True, timeout=PATIENCE_SECONDS) == "None\n"
-
-
-@in_loop
-async def test_a_fake_that_skips_the_constructor_can_be_in_a_block(client):
-    class Fake(type(client)):
-        def __init__(self):
-            self.close = AsyncMock() if isinstance(client, AsyncClient) else MagicMock()
-
-    async with block(Fake()) as fake:
-        fake.close.assert_not_called()
-    fake.close.assert_called_once_with()

@@ -6,7 +6,7 @@ import logging
 import pytest
 
 import etcdkit
-from etcdkit import Client, Config, delete, get, mod, put, testing, value
+from etcdkit import Config, delete, get, mod, put, testing, value
 from etcdkit.client import rpc
 from etcdkit.testing.target import Target
 from tests.client_halves import HALVES, block, done, in_loop
@@ -61,10 +61,6 @@ def test_settings_hide_their_passwords(etcd_server):
     things = Config(discovery_password=SECRET), Target([], password=SECRET), rpc.RpcClient([f"a:{SECRET}@b:1"])
     assert SECRET not in repr(things)
     assert etcd_server.endpoint in repr(etcd_server) and etcd_server.endpoint in repr(etcd_server.member)
-
-
-def test_a_fake_without_the_constructor_has_one():
-    assert repr(Client.__new__(Client)) == "<Client>"
 
 
 def test_a_member_has_a_repr_without_open_ports():

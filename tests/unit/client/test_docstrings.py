@@ -18,7 +18,7 @@ from etcdkit.testing import EtcdServer
 
 # In the order in which their examples run. The asynchronous ones have `Async` before these names.
 CLASSES: Final = (
-    *("Client", "Txn", "Watch", "Lease", "Lock", "Leadership", "Election", "Mirror"),
+    *("Client", "Txn", "Watch", "Lease", "Lock", "Leadership", "Election", "Mirror", "Settings"),
     *("Semaphore", "Slot", "Registration", "Job", "JobQueue", "Stm"),
     *("Cluster", "Maintenance", "Auth"),
 )
@@ -53,6 +53,12 @@ def test_each_method_has_an_example() -> None:
     found = [each for name in (*CLASSES, *FUNCTIONS) for each in docstrings(name)]
     lacking = [place for place, text in found if place not in CLASSES and "```python\n" not in text]
     assert len(found) > 70 and not lacking
+
+
+def test_each_exception_has_a_docstring() -> None:
+    public = [getattr(etcdkit, name) for name in etcdkit.__all__]
+    exceptions = [each for each in public if isinstance(each, type) and issubclass(each, Exception)]
+    assert len(exceptions) > 70 and [each for each in exceptions if not each.__doc__] == []
 
 
 @pytest.mark.parametrize("half", ["", "Async"])

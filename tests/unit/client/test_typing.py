@@ -6,9 +6,13 @@ wrong option that begins to pass is an error there, and so is a right one that i
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import assert_type
+
 import pytest
 
-from etcdkit import AsyncClient, Client, put
+from etcdkit import AsyncClient, AsyncLeadership, Client, put
 from etcdkit.client.space import Space
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -26,3 +30,21 @@ def test_an_operation_takes_a_lease_as_the_client_does() -> None:
     assert built == [rpc.PutRequest(key=b"a", value=b"1", lease=number) for number in (7, 8, 9)]
     with pytest.raises(TypeError):
         put("a", "1", lease="7")  # type: ignore[arg-type]
+
+
+def test_settings_and_leaders_work_have_their_types() -> None:
+    @dataclass
+    class Config:
+        port: int
+
+    async def lead(leadership: AsyncLeadership) -> str:
+        return "led"
+
+    async def use(client: Client, async_client: AsyncClient) -> None:
+        with client.settings(Config, "config/") as settings:
+            assert_type(settings.current, Config)
+        assert_type(client.election("leader").run("a", lambda leadership: leadership.revision), int)
+        assert_type(await async_client.election("leader").run("a", lead, ttl=timedelta(seconds=5)), str)
+
+    with pytest.raises(TypeError):
+        Client("127.0.0.1:1").settings(Config(1), "config/")  # type: ignore[arg-type]

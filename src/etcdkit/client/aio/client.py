@@ -24,12 +24,13 @@ from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.aio.auth import AsyncAuth
 from etcdkit.client.aio.cluster import AsyncCluster
+from etcdkit.client.aio.election import AsyncElection
 from etcdkit.client.aio.expiring import AsyncOwnLease
 from etcdkit.client.aio.jobs import LED_QUEUES_MAX, AsyncJobQueue
 from etcdkit.client.aio.keys import AsyncKeyHistory, read_parts
 from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.lifecycle import AsyncLifecycle
-from etcdkit.client.aio.lock import AsyncElection, AsyncLock
+from etcdkit.client.aio.lock import AsyncLock
 from etcdkit.client.aio.login import AsyncSharedLogin
 from etcdkit.client.aio.maintenance import AsyncMaintenance
 from etcdkit.client.aio.mirror import AsyncMirror
@@ -38,6 +39,7 @@ from etcdkit.client.aio.registration import AsyncRegistration
 from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, Value, current_caller
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.semaphore import AsyncSemaphore
+from etcdkit.client.aio.settings import AsyncSettings
 from etcdkit.client.aio.stm import AsyncStm, run_transaction, update_key
 from etcdkit.client.aio.store import borrow_rpc
 from etcdkit.client.aio.txn import AsyncTxn
@@ -45,6 +47,7 @@ from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.keys.folders import FolderReader
+from etcdkit.client.models import Model
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import Default, Options, make_options
 from etcdkit.client.rpc import method
@@ -137,22 +140,17 @@ class AsyncClient:
             FROM_ENVIRONMENT[id(self)] = self
 
     def __repr__(self) -> str:
-        if not hasattr(self, "_lifecycle"):  # a fake has skipped the constructor
-            return describe(self)
         endpoints = without_passwords(self.options.endpoints)
         return describe(
             self, endpoints=endpoints, user=self.options.user or None, namespace=self.space.namespace or None
         )
 
     async def __aenter__(self) -> AsyncClient:
-        if hasattr(self, "_lifecycle"):  # a fake in a program's tests may skip the constructor
-            self._lifecycle.enter_block()
+        self._lifecycle.enter_block()
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
-        if not hasattr(self, "_lifecycle"):
-            await self.close()
-        elif self._lifecycle.leave_block():
+        if self._lifecycle.leave_block():
             caller = current_caller()
             try:
                 self._lifecycle.leaving.add(caller)  # not an argument: the `close` of a subclass takes none
@@ -606,6 +604,28 @@ class AsyncClient:
         `on_change` is called in the background with the changes of each transaction, after the mirror has taken them.
         """
         return AsyncMirror(self, prefix, on_change)
+
+    def settings(
+        self, model: type[Model], prefix: Text, *, on_change: Callable[[Model], object] | None = None
+    ) -> AsyncSettings[Model]:
+        """Return the keys below `prefix` as a dataclass or a pydantic model, which is kept current in its block.
+
+        ```python
+        from dataclasses import dataclass
+
+
+        @dataclass
+        class Config:
+            timeout: int = 30
+
+
+        async with client.settings(Config, "config/") as settings:
+            print(settings.current.timeout + 1)
+        ```
+
+        `on_change` is called in the background with the new settings, once for each transaction that changes them.
+        """
+        return AsyncSettings(self, model, prefix, on_change)
 
     # -- below
 

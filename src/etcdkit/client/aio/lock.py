@@ -1,30 +1,24 @@
-"""Locks and elections: one holder at a time, whose key lives as long as its lease.
+"""A lock: one holder at a time, whose key lives as long as its lease.
 
-They exclude each other with `etcdctl lock`, `etcdctl elect`, and the clients of Go.
+It excludes `etcdctl lock`, `etcdctl elect`, and the locks and elections of Go's client.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncGenerator, AsyncIterator
-from contextlib import aclosing
 from typing import Self
 
 from etcdkit.base.reprs import describe
-from etcdkit.client.aio.places import AsyncPlace, follow_first, read_places
+from etcdkit.client.aio.places import AsyncPlace
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncFlag, current_caller
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.turns import AsyncTurns
-from etcdkit.client.aio.waiting import HELD_TEXT, AsyncWait
+from etcdkit.client.aio.waiting import HELD_TEXT
 from etcdkit.client.deadlines import deadline_after, seconds_until, wait_seconds
 from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
-from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Condition
-from etcdkit.client.rpc import method
-from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
-from etcdkit.client.values import KeyValue
 
 
 class AsyncLock:
@@ -172,96 +166,3 @@ class AsyncLock:
         if self._pid != os.getpid():
             self._pid, self._turns = os.getpid(), AsyncTurns()
             self._is_inherited, self._is_locked, self._block_caller = self._is_locked, False, None
-
-
-class AsyncLeadership(AsyncLock):
-    """A lock whose holder tells all others a value."""
-
-    async def proclaim(self, value: Text) -> None:
-        """Replace the value. Raise LeaseLost if this candidate leads no longer.
-
-        It is also the value that is written again after a restore, even if this call fails.
-
-        ```python
-        async with client.election("leader").campaign("host-a") as leadership:
-            await leadership.proclaim("host-a, ready")
-        ```
-        """
-        hold = self._hold
-        fence, entry = hold.is_held, put_request(hold._key, to_bytes(value), lease=hold._lease.id)
-        hold._value = entry.value
-        answer = await self._client.call(method.KV_TXN, txn_request([fence.build(self._client.space)], [entry]))
-        if not answer.succeeded:
-            raise LeaseLost
-        hold._written_at = answer.header.revision
-
-
-class AsyncElection:
-    """An election: one candidate leads, the others wait for their turn.
-
-    ```python
-    async with client.election("leader").campaign("host-a"):
-        print("host-a leads")
-    ```
-    """
-
-    def __init__(self, client: AsyncStore, name: Text) -> None:
-        self._client = client
-        self._name = name
-        self._prefix = client.space.key(name) + b"/"
-
-    def __repr__(self) -> str:
-        return describe(self, name=to_bytes(self._name))
-
-    def campaign(self, value: Text, *, ttl: Ttl = 10, timeout: Duration | None = None) -> AsyncLeadership:
-        """Return the leadership: its block begins when this candidate leads, and ends it.
-
-        ```python
-        async with client.election("leader").campaign("host-a", ttl=10, timeout=60) as leadership:
-            print("host-a leads since revision", leadership.revision)
-        ```
-        """
-        return AsyncLeadership(self._client, self._name, ttl, timeout, value)
-
-    async def leader(self) -> KeyValue | None:
-        """Return the key of the leader, with its value; None if there is no leader.
-
-        ```python
-        leader = await client.election("leader").leader()
-        print(leader.text if leader else "no leader")
-        ```
-        """
-        _, places = await read_places(AsyncWait(self._client), self._prefix, 1)
-        return self._client.space.kv(places[0]) if places else None
-
-    async def observe(self) -> AsyncIterator[KeyValue]:
-        """Yield who leads, and again for each new leader or value. `follow` also tells that there is no leader.
-
-        ```python
-        election = client.election("leader")
-        async with election.campaign("host-a"):
-            async for leader in election.observe():
-                print(leader.text, "leads")
-                break
-        ```
-        """
-        async with aclosing(self.follow()) as leaders:
-            async for leader in leaders:
-                if leader is not None:
-                    yield leader
-
-    async def follow(self) -> AsyncGenerator[KeyValue | None, None]:
-        """Yield what `leader` would return, and again after each change.
-
-        ```python
-        async for leader in client.election("leader").follow():
-            print(leader.text if leader else "no leader")
-            break
-        ```
-        """
-        last: object = self  # neither a leader nor None
-        async with aclosing(follow_first(self._client, self._prefix)) as leaders:
-            async for leader in leaders:
-                if leader != last:
-                    yield leader
-                last = leader

@@ -10,8 +10,8 @@ import os
 import threading
 import weakref
 from asyncio import sleep as sleep
-from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from contextlib import asynccontextmanager, suppress
 from math import inf
 from time import monotonic
 from typing import BinaryIO, Final, TypeAlias, TypeVar
@@ -237,6 +237,27 @@ def current_home() -> object:
 async def resolve(outcome: AsyncOutcome[Value]) -> Value:
     """Return the result of a user's function, which may be a coroutine function."""
     return await outcome if isinstance(outcome, Awaitable) else outcome
+
+
+@asynccontextmanager
+async def cancel_when(flag: AsyncFlag) -> AsyncIterator[None]:
+    """Cancel the block when the flag is set. The block then ends without an exception."""
+
+    async def expire(limit: asyncio.Timeout) -> None:
+        await flag.wait()
+        limit.reschedule(0)
+
+    try:
+        # A timeout tells its own cancellation from one that the program has asked for.
+        async with asyncio.timeout(None) as limit:
+            waiting = asyncio.create_task(expire(limit))
+            try:
+                yield
+            finally:
+                waiting.cancel()
+    except TimeoutError:
+        if not limit.expired():
+            raise
 
 
 async def shielded(work: Callable[[], Coroutine[None, None, None]]) -> None:

@@ -26,6 +26,7 @@ from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.keys.folders import FolderReader
+from etcdkit.client.models import Model
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import Default, Options, make_options
 from etcdkit.client.rpc import method
@@ -34,12 +35,13 @@ from etcdkit.client.rpc.request import compare, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.sync.auth import Auth
 from etcdkit.client.sync.cluster import Cluster
+from etcdkit.client.sync.election import Election
 from etcdkit.client.sync.expiring import OwnLease
 from etcdkit.client.sync.jobs import LED_QUEUES_MAX, JobQueue
 from etcdkit.client.sync.keys import KeyHistory, read_parts
 from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.lifecycle import Lifecycle
-from etcdkit.client.sync.lock import Election, Lock
+from etcdkit.client.sync.lock import Lock
 from etcdkit.client.sync.login import SharedLogin
 from etcdkit.client.sync.maintenance import Maintenance
 from etcdkit.client.sync.mirror import Mirror
@@ -48,6 +50,7 @@ from etcdkit.client.sync.registration import Registration
 from etcdkit.client.sync.runtime import Connections, Outcome, Value, current_caller
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.semaphore import Semaphore
+from etcdkit.client.sync.settings import Settings
 from etcdkit.client.sync.stm import Stm, run_transaction, update_key
 from etcdkit.client.sync.store import borrow_rpc
 from etcdkit.client.sync.txn import Txn
@@ -135,22 +138,17 @@ class Client:
             FROM_ENVIRONMENT[id(self)] = self
 
     def __repr__(self) -> str:
-        if not hasattr(self, "_lifecycle"):  # a fake has skipped the constructor
-            return describe(self)
         endpoints = without_passwords(self.options.endpoints)
         return describe(
             self, endpoints=endpoints, user=self.options.user or None, namespace=self.space.namespace or None
         )
 
     def __enter__(self) -> Client:
-        if hasattr(self, "_lifecycle"):  # a fake in a program's tests may skip the constructor
-            self._lifecycle.enter_block()
+        self._lifecycle.enter_block()
         return self
 
     def __exit__(self, *exc_info: object) -> None:
-        if not hasattr(self, "_lifecycle"):
-            self.close()
-        elif self._lifecycle.leave_block():
+        if self._lifecycle.leave_block():
             caller = current_caller()
             try:
                 self._lifecycle.leaving.add(caller)  # not an argument: the `close` of a subclass takes none
@@ -586,6 +584,28 @@ class Client:
         `on_change` is called in the background with the changes of each transaction, after the mirror has taken them.
         """
         return Mirror(self, prefix, on_change)
+
+    def settings(
+        self, model: type[Model], prefix: Text, *, on_change: Callable[[Model], object] | None = None
+    ) -> Settings[Model]:
+        """Return the keys below `prefix` as a dataclass or a pydantic model, which is kept current in its block.
+
+        ```python
+        from dataclasses import dataclass
+
+
+        @dataclass
+        class Config:
+            timeout: int = 30
+
+
+        with client.settings(Config, "config/") as settings:
+            print(settings.current.timeout + 1)
+        ```
+
+        `on_change` is called in the background with the new settings, once for each transaction that changes them.
+        """
+        return Settings(self, model, prefix, on_change)
 
     # -- below
 

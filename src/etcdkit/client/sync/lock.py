@@ -1,31 +1,25 @@
 # Generated from client/aio/lock.py by tools/generate_sync_client.py. Do not edit.
-"""Locks and elections: one holder at a time, whose key lives as long as its lease.
+"""A lock: one holder at a time, whose key lives as long as its lease.
 
-They exclude each other with `etcdctl lock`, `etcdctl elect`, and the clients of Go.
+It excludes `etcdctl lock`, `etcdctl elect`, and the locks and elections of Go's client.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Generator, Iterator
-from contextlib import closing
 from typing import Self
 
 from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import deadline_after, seconds_until, wait_seconds
 from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
-from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Condition
-from etcdkit.client.rpc import method
-from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
-from etcdkit.client.sync.places import Place, follow_first, read_places
+from etcdkit.client.sync.places import Place
 from etcdkit.client.sync.runtime import INTERRUPTS, Flag, current_caller
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.turns import Turns
-from etcdkit.client.sync.waiting import HELD_TEXT, Wait
-from etcdkit.client.values import KeyValue
+from etcdkit.client.sync.waiting import HELD_TEXT
 
 
 class Lock:
@@ -173,96 +167,3 @@ class Lock:
         if self._pid != os.getpid():
             self._pid, self._turns = os.getpid(), Turns()
             self._is_inherited, self._is_locked, self._block_caller = self._is_locked, False, None
-
-
-class Leadership(Lock):
-    """A lock whose holder tells all others a value."""
-
-    def proclaim(self, value: Text) -> None:
-        """Replace the value. Raise LeaseLost if this candidate leads no longer.
-
-        It is also the value that is written again after a restore, even if this call fails.
-
-        ```python
-        with client.election("leader").campaign("host-a") as leadership:
-            leadership.proclaim("host-a, ready")
-        ```
-        """
-        hold = self._hold
-        fence, entry = hold.is_held, put_request(hold._key, to_bytes(value), lease=hold._lease.id)
-        hold._value = entry.value
-        answer = self._client.call(method.KV_TXN, txn_request([fence.build(self._client.space)], [entry]))
-        if not answer.succeeded:
-            raise LeaseLost
-        hold._written_at = answer.header.revision
-
-
-class Election:
-    """An election: one candidate leads, the others wait for their turn.
-
-    ```python
-    with client.election("leader").campaign("host-a"):
-        print("host-a leads")
-    ```
-    """
-
-    def __init__(self, client: Store, name: Text) -> None:
-        self._client = client
-        self._name = name
-        self._prefix = client.space.key(name) + b"/"
-
-    def __repr__(self) -> str:
-        return describe(self, name=to_bytes(self._name))
-
-    def campaign(self, value: Text, *, ttl: Ttl = 10, timeout: Duration | None = None) -> Leadership:
-        """Return the leadership: its block begins when this candidate leads, and ends it.
-
-        ```python
-        with client.election("leader").campaign("host-a", ttl=10, timeout=60) as leadership:
-            print("host-a leads since revision", leadership.revision)
-        ```
-        """
-        return Leadership(self._client, self._name, ttl, timeout, value)
-
-    def leader(self) -> KeyValue | None:
-        """Return the key of the leader, with its value; None if there is no leader.
-
-        ```python
-        leader = client.election("leader").leader()
-        print(leader.text if leader else "no leader")
-        ```
-        """
-        _, places = read_places(Wait(self._client), self._prefix, 1)
-        return self._client.space.kv(places[0]) if places else None
-
-    def observe(self) -> Iterator[KeyValue]:
-        """Yield who leads, and again for each new leader or value. `follow` also tells that there is no leader.
-
-        ```python
-        election = client.election("leader")
-        with election.campaign("host-a"):
-            for leader in election.observe():
-                print(leader.text, "leads")
-                break
-        ```
-        """
-        with closing(self.follow()) as leaders:
-            for leader in leaders:
-                if leader is not None:
-                    yield leader
-
-    def follow(self) -> Generator[KeyValue | None, None]:
-        """Yield what `leader` would return, and again after each change.
-
-        ```python
-        for leader in client.election("leader").follow():
-            print(leader.text if leader else "no leader")
-            break
-        ```
-        """
-        last: object = self  # neither a leader nor None
-        with closing(follow_first(self._client, self._prefix)) as leaders:
-            for leader in leaders:
-                if leader != last:
-                    yield leader
-                last = leader

@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Coroutine
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from contextvars import ContextVar
 from functools import partial
 from math import inf
@@ -186,6 +186,11 @@ def resolve(outcome: Outcome[Value]) -> Value:
         outcome.close()
         raise TypeError("Client cannot run a coroutine function: give it a plain function, or use AsyncClient")
     return outcome
+
+
+def cancel_when(flag: Flag) -> AbstractContextManager[None]:
+    """Nothing cancels a thread: the block must look at the flag itself."""
+    return nullcontext()
 
 
 def shielded(work: Callable[[], None]) -> None:

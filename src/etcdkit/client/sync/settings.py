@@ -1,0 +1,124 @@
+# Generated from client/aio/settings.py by tools/generate_sync_client.py. Do not edit.
+"""Typed settings: a mirror of a prefix, shown as an instance of a model.
+
+Rules
+  * The instance is made from the keys at one revision, so a transaction is one change.
+  * Invalid keys fail the start. Later they leave the last good instance in place.
+  * Each read compares the mirror's keys with the converted ones. So the mirror's rules for closing and forks apply.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from inspect import iscoroutinefunction
+from typing import Generic, Self
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.base.reprs import describe
+from etcdkit.client.durations import Duration
+from etcdkit.client.errors import InvalidSettings
+from etcdkit.client.log import settings_logger
+from etcdkit.client.models import Converter, Model
+from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.sync.mirror import Mirror
+from etcdkit.client.sync.runtime import resolve
+from etcdkit.client.sync.store import Store
+from etcdkit.client.values import Event, KeyValue
+
+
+class Settings(Generic[Model]):
+    """The keys below a prefix as an instance of a dataclass or a pydantic model, which follows them in its block.
+
+    The key `config/db/port` is the field `db.port`. A list or a dictionary can be one key with JSON. Keys without a
+    field are ignored, unless the model forbids them. The block raises InvalidSettings at its start if the keys do not
+    fit the model.
+    """
+
+    def __init__(
+        self, client: Store, model: type[Model], prefix: Text, on_change: Callable[[Model], object] | None
+    ) -> None:
+        self._prefix = to_bytes(prefix).decode(errors="surrogateescape")
+        if self._prefix and not self._prefix.endswith("/"):
+            raise ValueError(f"the prefix of settings must end with a slash, such as {self._prefix + '/'!r}")
+        if on_change is not None and not callable(on_change):
+            raise TypeError(f"on_change must be a function that takes the settings, not {type(on_change).__name__}")
+        if iscoroutinefunction(on_change):
+            raise TypeError("Client cannot run a coroutine function: give on_change a plain function")
+        self._converter = Converter(model, self._prefix)
+        self._on_change = on_change
+        self._mirror = Mirror(client, prefix, self._report)
+        # The mirror's guard protects these.
+        self._converted: dict[str, KeyValue] | None = None
+        self._invalid: InvalidSettings | None = None  # what is wrong with `_converted`
+        self._good: Model | None = None
+        self._reported: Model | None = None  # the program has seen it, at the start or in `on_change`
+
+    def __repr__(self) -> str:
+        return describe(self, prefix=self._prefix, error=self._invalid and str(self._invalid))
+
+    def __enter__(self) -> Self:
+        self._mirror.__enter__()
+        try:
+            with self._mirror._reading():
+                self._converted = self._good = None
+                self._reported = self.current
+        except BaseException:
+            self._mirror.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *exc_info: object) -> None:
+        self._mirror.__exit__()
+
+    @property
+    def current(self) -> Model:
+        """The last valid settings. A change makes a new instance: keep one to read several fields that fit together."""
+        with self._mirror._reading():
+            if (found := self._mirror.snapshot()) != self._converted:
+                self._convert(found)
+            assert self._good is not None
+            return self._good
+
+    @property
+    def error(self) -> EtcdError | None:
+        """Why `current` may differ from the keys: InvalidSettings, or the cluster cannot be reached."""
+        with suppress(EtcdError):  # after the block, it tells how the block has ended
+            self.current  # noqa: B018
+        return self._invalid or self._mirror.error
+
+    def wait(self, revision: int, timeout: Duration | None = None) -> None:
+        """Return when `current` or `error` shows the changes up to `revision`. Raise TimeoutError and Closed.
+
+        ```python
+        from dataclasses import make_dataclass
+
+        client.put("shop/price", "12")
+        with client.settings(make_dataclass("Shop", [("price", int)]), "shop/") as settings:
+            settings.wait(client.put("shop/price", "13"), timeout=60)
+            assert settings.current.price == 13
+        ```
+        """
+        self._mirror.wait(revision, timeout)
+
+    def _convert(self, found: dict[str, KeyValue]) -> None:
+        """Raise InvalidSettings if there is no good instance to keep."""
+        try:
+            self._good = self._converter.convert({name: kv.value for name, kv in found.items()})
+            self._invalid = None
+        except InvalidSettings as error:
+            is_new, self._invalid = error != self._invalid, error
+            if self._good is None:
+                raise
+            if is_new:
+                settings_logger().warning("%s. The last valid settings stay in use", error)
+        self._converted = found
+
+    def _report(self, events: list[Event]) -> None:
+        with self._mirror._reading():
+            if self._reported is None:  # the block has not yet begun
+                return
+            earlier, self._reported = self._reported, self.current
+            settings = self._reported
+        if self._on_change is not None and settings != earlier:
+            resolve(self._on_change(settings))

@@ -1,0 +1,122 @@
+"""`election.run` calls its work while it leads, and again after each loss."""
+
+import asyncio
+
+import pytest
+
+from etcdkit import AsyncClient, Client, Closed
+from etcdkit.testing import Link
+from tests.client_halves import HALVES, beside, done, in_loop, until_count
+from tests.patience import PATIENCE_SECONDS
+
+
+@pytest.fixture(params=HALVES)
+def client(request, etcd_env):
+    return HALVES[request.param](timeout=PATIENCE_SECONDS)
+
+
+@in_loop
+async def test_the_result_and_exceptions_are_passed_on(client):
+    def fail(leadership):
+        raise TimeoutError("of the work")
+
+    election = client.election("leader")
+    assert await done(election.run("a", lambda leadership: leadership.revision)) > 0
+    with pytest.raises(TimeoutError, match="of the work"):
+        await done(election.run("a", fail))
+    with pytest.raises(TypeError, match="work must be a function"):
+        await done(election.run("a", None))
+    assert await done(election.leader()) is None
+
+
+def test_a_thread_that_sees_lost_or_fails_a_fenced_write_campaigns_again(etcd_env, etcd):
+    terms = []
+
+    def work(leadership):
+        terms.append(leadership.revision)
+        if len(terms) < 3:
+            etcd.delete_prefix("leader/")
+        if len(terms) == 1:
+            assert leadership.lost.wait(PATIENCE_SECONDS)
+            return "deposed"
+        return client.update("term", lambda old: str(len(terms)), when=leadership.is_held).text
+
+    with Client(timeout=PATIENCE_SECONDS) as client:
+        assert client.election("leader").run("a", work, ttl=600) == "3"
+    assert etcd.get("term").version == 1 and terms == sorted(set(terms))
+
+
+def test_a_task_is_cancelled_and_has_ended_before_the_next_campaign(etcd_env):
+    steps = []
+
+    async def work(leadership):
+        steps.append("begin")
+        if len(steps) > 1:
+            return steps
+        try:
+            await client.delete_prefix("leader/")
+            await asyncio.sleep(PATIENCE_SECONDS)
+        except asyncio.CancelledError:
+            await asyncio.sleep(1)
+            steps.append(f"end, with {await client.count('leader/')} candidates")
+            raise
+
+    async def scenario():
+        async with client:
+            return await client.election("leader").run("a", work, ttl=600)
+
+    client = AsyncClient(timeout=PATIENCE_SECONDS)
+    assert asyncio.run(scenario()) == ["begin", "end, with 0 candidates", "begin"]
+
+
+def test_a_cancelled_run_resigns(etcd_env):
+    async def scenario():
+        async with AsyncClient(timeout=PATIENCE_SECONDS) as client:
+            leads = asyncio.Event()
+
+            async def work(leadership):
+                leads.set()
+                await asyncio.sleep(PATIENCE_SECONDS)
+
+            running = asyncio.create_task(client.election("leader").run("a", work, ttl=600))
+            await leads.wait()
+            running.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await running
+            assert await client.count("leader/") == 0
+
+    asyncio.run(scenario())
+
+
+@in_loop
+async def test_close_ends_a_campaign(client, etcd):
+    async def run():
+        return await done(client.election("leader").run("b", pytest.fail))
+
+    with etcd.election("leader").campaign("a", ttl=600):
+        running = beside(client, run())
+        await until_count(client, "leader/", 2)
+        await done(client.close())
+        with pytest.raises(Closed):
+            await running
+
+
+@pytest.mark.parametrize("half", HALVES)
+def test_a_campaign_waits_for_the_cluster(half, etcd_server, caplog):
+    async def scenario(link):
+        client = HALVES[half](link.endpoint, timeout=0.5)
+
+        async def run():
+            return await done(client.election("waits").run("a", lambda leadership: "led"))
+
+        running = beside(client, run())
+        while "campaigning again" not in caplog.text:
+            assert not running.done()
+            await asyncio.sleep(0.05)
+        link.heal()
+        assert await running == "led"
+        await done(client.close())
+
+    with Link(etcd_server.endpoint) as link, caplog.at_level("INFO", "etcdkit.client"):
+        link.cut()
+        asyncio.run(scenario(link))
