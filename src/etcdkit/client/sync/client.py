@@ -102,8 +102,8 @@ class Client:
         repetitions, 5 by default; None: no limit. A call's own `timeout=` replaces it.
 
         `discovery_srv`, `discovery_srv_name`, `insecure_discovery`: as etcdctl's flags. The domain's SRV records are
-        read once, now. That blocks for at most `timeout`, and raises NotSent if it fails. With a password and TLS
-        settings, records without TLS are ignored.
+        read once, now. That blocks for at most `timeout`, and raises NotSent if it fails. With TLS settings, records
+        without TLS are ignored, unless `insecure_discovery` is True and there is no password.
 
         `context`: a table of etcdctl's contexts.toml, which is read instead of the variables. Other arguments override
         it. Raise ValueError if it is missing or invalid.
