@@ -26,7 +26,7 @@ from etcdkit.embed.settings.compaction_retention import read_compaction_retentio
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
 from etcdkit.server.bootstrap.cluster_records import ClusterRecords
-from etcdkit.server.bootstrap.force_new_cluster import force_new_cluster
+from etcdkit.server.bootstrap.force_new_cluster import force_new_cluster, is_bump_due
 from etcdkit.server.bootstrap.hard_state import complete_hard_state
 from etcdkit.server.bootstrap.own_version import settle_version
 from etcdkit.server.bootstrap.recover import (
@@ -103,6 +103,10 @@ def open_server(
         start_progress=progress,
     )
     try:
+        if is_bump_due(recovered):
+            from etcdkit.server.bootstrap.forced_bump import bump_in_place  # a usual start does not need it
+
+            bump_in_place(environment, config, recovered, backend, data_dir)
         server = Server(environment, config, recovered, backend, _make_compactor(config, loop.time()))
     except BaseException:
         disk.close()
@@ -143,7 +147,7 @@ def open_files(
         check_backend(recovered, backend)
         records.apply_to(backend)
         recovered.hard_state = commit_applied(recovered.hard_state, backend.consistent_index)
-        if config.force_new_cluster and not recovered.is_new:
+        if (config.force_new_cluster and not recovered.is_new) or is_bump_due(recovered):
             membership = recovered.make_membership(V2Store(), backend, learners_max=config.max_learners)
             force_new_cluster(recovered, membership)
         recovered.hard_state = complete_hard_state(

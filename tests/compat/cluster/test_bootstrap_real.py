@@ -363,7 +363,10 @@ def test_what_is_forced_is_what_a_real_member_forces(stopped: Cluster, tmp_path:
     ours.wal.close()
 
     count = len(before.entries)
-    assert [entry.encode() for entry in ours.entries] == [entry.encode() for entry in theirs.entries[: count + 2]]
+    for own, real in zip(ours.entries, theirs.entries[: count + 2], strict=True):
+        mark = b"forced by %x" % ours.member_id
+        data = real.data + b"\x22%c%b" % (len(mark), mark) if own.index > count else real.data  # as its context
+        assert (own.term, own.index, own.type, own.data) == (real.term, real.index, real.type, data)
     assert ours.is_alone and ours.hard_state.commit == count + 2
     # And a real one takes it from there, without being forced.
     with start_etcd(tmp_path, binary=reference_binary("etcd"), name="m1", data_dir=tmp_path / "ours") as real:

@@ -9,6 +9,9 @@ was not may be. Only an entry that removes this member itself is dropped, with a
 
 The log also has changes that were refused. So the members are found by a dry run, which then checks the new entries.
 
+The dropped voters may have acknowledged writes that this log lacks, so the revision must be bumped (`forced_bump`).
+The removals carry a mark that says so, which outlasts a kill. A second voter that never started needs no bump.
+
 Upstream: etcdserver.restartAsStandaloneNode, createConfigChangeEnts.
 """
 
@@ -19,11 +22,14 @@ from typing import Final
 
 from etcdkit.base.invariant import LogRefused
 from etcdkit.pb import raft_pb2
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ConfState, Entry, HardState
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, ConfState, Entry, HardState
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.state.apply.membership import apply_change_entry
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.state.members.change import add_change, promote_change, remove_change
+from etcdkit.state.members.membership import MEMBERS_PREFIX
+from etcdkit.state.request import proposal as kinds
+from etcdkit.state.v2store.requests import read_request
 from etcdkit.storage.wal.stored_entries import StoredEntries
 
 # Upstream's URLs for a member that is missing in its own log. No other member is left that could use them.
@@ -45,9 +51,14 @@ def force_new_cluster(recovered: Recovered, membership: ClusterMembership) -> No
     last_index = recovered.snapshot.index + len(kept)
     # The hard state's term may be older than that of the last entry, after a torn write.
     term = max(hard_state.term, kept.last_id().term, 1)
+    changes = _plan_changes(member_id, membership)
+    if is_bump_due(recovered) or _drops_started_voter(member_id, membership, kept):
+        for change in changes:
+            if change.type == raft_pb2.ConfChangeRemoveNode:
+                change.context = _mark(member_id)
     appended = [
         Entry(term, index, ENTRY_CONF_CHANGE, change.SerializeToString())
-        for index, change in enumerate(_plan_changes(member_id, membership), last_index + 1)
+        for index, change in enumerate(changes, last_index + 1)
     ]
     _dry_run(membership, appended)
     if not membership.has_voters_of(ConfState([member_id])):
@@ -60,6 +71,35 @@ def force_new_cluster(recovered: Recovered, membership: ClusterMembership) -> No
     recovered.entries = kept
     recovered.entries.extend(StoredEntries(appended))
     recovered.is_forced = True
+
+
+def is_bump_due(recovered: Recovered) -> bool:
+    """Return whether the log ends with a marked removal, apart from empty entries."""
+    last = next((entry for entry in reversed(recovered.entries) if entry.data), None)
+    if last is None or last.type != ENTRY_CONF_CHANGE:
+        return False
+    return raft_pb2.ConfChange.FromString(last.data).context == _mark(recovered.member_id)
+
+
+def _mark(member_id: int) -> bytes:
+    return b"forced by %x" % member_id
+
+
+def _drops_started_voter(member_id: int, membership: ClusterMembership, entries: StoredEntries) -> bool:
+    others = [member for member in membership.get_members() if member.id != member_id and not member.is_learner]
+    # Two of them may have started and served while this member was down, so its log cannot tell.
+    return len(others) > 1 or any(other.client_urls or _has_published(other.id, entries) for other in others)
+
+
+def _has_published(member_id: int, entries: StoredEntries) -> bool:
+    for proposal in (kinds.decode_entry_data(each.data) for each in entries if each.type == ENTRY_NORMAL and each.data):
+        if proposal.kind == kinds.CLUSTER_MEMBER_ATTR_SET and proposal.request.member_ID == member_id:
+            return True
+        if proposal.kind == kinds.V2 and read_request(proposal.request).path.startswith(
+            f"{MEMBERS_PREFIX}/{member_id:x}/"
+        ):
+            return True
+    return False
 
 
 def _without_own_removal(member_id: int, entries: StoredEntries, commit: int) -> StoredEntries:

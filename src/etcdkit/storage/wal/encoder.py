@@ -137,6 +137,12 @@ class Encoder:
         self.last_index = max(self.last_index, snapshot.index)
         return self._finish(self._encode_record(SNAPSHOT, snapshot.encode(), True), must_sync=True, may_cut=False)
 
+    def encode_cut(self) -> WalBatch:
+        """Return the batch that ends the segment, however short it is."""
+        offset = self.offset
+        self.number += 1
+        return WalBatch(self.number, offset, b"", True, self._cut())
+
     def encode_segment_head(self) -> bytes:
         """Return the first records of a segment. An empty hard state is left out."""
         head = encode_frame(CRC, self.crc, None, self.marks) + self._encode_record(METADATA, self.metadata)

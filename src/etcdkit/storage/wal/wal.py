@@ -217,6 +217,10 @@ class Wal:
             self._fail(error)
             raise
 
+    def cut(self) -> None:
+        """Begin a new segment now. No encoded batch may be waiting."""
+        self.persist(self._encoder.encode_cut())
+
     def release_lock_to(self, index: int) -> None:
         """Unlock and close the segments that hold nothing at or after `index`, except the newest segment."""
         segments = self._segments

@@ -30,6 +30,10 @@ def add(member_id, *, is_learner=False):
 
 
 FOUNDED = [add(OTHER), add(ME), add(THIRD)]
+MARKED_REMOVALS = [
+    raft_pb2.ConfChange(id=0, type=raft_pb2.ConfChangeRemoveNode, node_id=each, context=b"forced by 5")
+    for each in (OTHER, THIRD)
+]
 ADD_ME = add_change(Member(id=ME, peer_urls=PLACEHOLDER_URLS))
 
 
@@ -79,7 +83,7 @@ def changes_of(forced):
 def test_the_others_are_removed_and_all_is_committed(force):
     forced = force([*FOUNDED, PUT], term=3)
 
-    assert changes_of(forced) == [*FOUNDED, PUT, remove_change(OTHER), remove_change(THIRD)]
+    assert changes_of(forced) == [*FOUNDED, PUT, *MARKED_REMOVALS]
     assert [(entry.term, entry.index) for entry in forced.entries[4:]] == [(3, 5), (3, 6)]
     assert forced.hard_state == HardState(3, 1, 6)
 
@@ -88,7 +92,7 @@ def test_an_entry_that_may_have_been_acknowledged_is_kept(force):
     """The commit index on disk lags behind what clients were told."""
     forced = force([*FOUNDED, PUT], commit=3)
 
-    assert changes_of(forced) == [*FOUNDED, PUT, remove_change(OTHER), remove_change(THIRD)]
+    assert changes_of(forced) == [*FOUNDED, PUT, *MARKED_REMOVALS]
     assert forced.discarded_count == 0
 
 
@@ -101,7 +105,7 @@ def test_terms_do_not_fall_after_a_torn_write(force):
 def test_a_removal_of_this_member_that_may_not_be_is_dropped(force):
     forced = force([*FOUNDED, remove_change(ME), PUT], commit=3)
 
-    assert changes_of(forced) == [*FOUNDED, remove_change(OTHER), remove_change(THIRD)]
+    assert changes_of(forced) == [*FOUNDED, *MARKED_REMOVALS]
     assert forced.discarded_count == 2 and forced.hard_state.commit == 5
 
 
