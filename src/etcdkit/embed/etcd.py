@@ -250,9 +250,17 @@ class Etcd:
         ask = partial(fetch, tls=tls.client_of_peers, dial_seconds=dial_seconds)
         is_first_start = not self.config.has_wal
         identity = await decide_identity(self.config, self._log, ask)
-        if is_first_start and identity.is_new_cluster and len(identity.initial_cluster) > 1:
+        identity = replace(identity, joined_version=tickets.version, cluster_id=tickets.cluster_id)
+        if not identity.is_new_cluster or len(identity.initial_cluster) <= 1:
+            return identity
+        if plan.source.is_just_restored and plan.facts.log.hard_state.is_empty():
+            from etcdkit.server.bootstrap.placeholder import plan_replacement
+
+            # Only the `db` of a restore was put in place. Its content must count in the ID all the same.
+            identity = replace(identity, cluster_id=plan_replacement(plan.facts, identity.new_cluster()).cluster_id)
+        if is_first_start:
             await self._wait_for_founders(tls, plan, identity.new_cluster())
-        return replace(identity, joined_version=tickets.version, cluster_id=tickets.cluster_id)
+        return identity
 
     async def _wait_for_founders(self, tls: MemberTls, plan: Plan, planned: NewCluster) -> None:
         from etcdkit.embed.discovery.founders import Founder

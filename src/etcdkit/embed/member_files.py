@@ -54,10 +54,7 @@ def open_backend(
 
 
 def warn_of_other_members(config: Config, members: Iterable[Member], log: logging.Logger) -> None:
-    """Warn if --initial-cluster names members that the data lacks: the data decides, maybe against expectation.
-
-    For example, three members that were restored without --initial-cluster are three clusters, all of them healthy.
-    """
+    """Warn if --initial-cluster names members that the data lacks: the data decides, maybe against expectation."""
     try:
         wanted = parse_initial_cluster(config.initial_cluster)
     except StartError:  # a restart does not need the flag

@@ -51,6 +51,11 @@ class SelfRepair:
         """Return the member's server, after the repairs and waits that its files need."""
         context = self._context
         facts = context.inspect()
+        if facts.log.is_just_restored:
+            from etcdkit.embed.restored_start import complete_restore
+
+            if await complete_restore(context, facts):
+                facts = context.inspect()
         is_retry = False
         while True:
             outcome = decide(facts)

@@ -34,7 +34,8 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
-from etcdkit.server.bootstrap.new_cluster import NewCluster
+from etcdkit.server.bootstrap.former_members import note_former_members
+from etcdkit.server.bootstrap.new_cluster import NewCluster, is_placeholder
 from etcdkit.server.bootstrap.restored_id import with_restored_id
 from etcdkit.server.bootstrap.revision_bump import RaisedSource, find_newest_revision, raise_revision, read_meta
 from etcdkit.server.datadir.layout import DataDir
@@ -112,6 +113,8 @@ def restore(
                 v2store.delete(key, recursive=True)
             new_cluster = with_restored_id(new_cluster, source, v2store)
             write_database(source, snap_dir / "db", new_cluster, version)
+            if all(map(is_placeholder, new_cluster.members)):
+                note_former_members(source, DataDir(data_dir))
         on_database()
         point = write_snap(snap_dir, new_cluster, v2store)
         for member in new_cluster.members:

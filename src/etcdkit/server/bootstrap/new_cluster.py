@@ -57,6 +57,11 @@ def plan_members(initial_cluster: Mapping[str, tuple[str, ...]], token: str) -> 
     return tuple(sorted(members, key=lambda member: member.id))
 
 
+def is_placeholder(member: Member) -> bool:
+    """Return whether this is the member that a restore without --initial-cluster writes, also that of upstream."""
+    return (member.name, member.peer_urls) == ("default", ("http://localhost:2380",))
+
+
 def encode_add_node(member: Member) -> bytes:
     """Return the data of the log entry that adds `member`."""
     return raft_pb2.ConfChange(

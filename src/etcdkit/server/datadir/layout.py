@@ -36,6 +36,7 @@ class DataDir:
         self.db = self.member / STORE_FILE
         self.imported_db = self.snap / "db.imported"
         self.tickets = self.member / "auto-join.json"
+        self.former_members = self.member / "former-members.json"
         self.record = RecordFile(self.member)
         self.crash_mark = self.member / "crashed"
         self.old_store_lock = self.member / "store" / "lock"  # releases before 0.5 lock this, and not the store's file

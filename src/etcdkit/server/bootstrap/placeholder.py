@@ -1,0 +1,86 @@
+"""Replaces the placeholder member, which a restore without --initial-cluster writes, by the members of the flags.
+
+The result is what a restore with these flags would have written, so both kinds of directory form one cluster.
+
+The log is replaced last, in one rename. Until then it has the placeholder, and a start repeats all steps.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+from contextlib import closing
+from typing import Final
+
+from etcdkit.base.files import sync_directory
+from etcdkit.pb.raft_pb2 import ConfChange
+from etcdkit.server.bootstrap.from_snapshot import write_database, write_log, write_snap
+from etcdkit.server.bootstrap.new_cluster import NewCluster, is_placeholder
+from etcdkit.server.bootstrap.restored_id import with_restored_id
+from etcdkit.server.datadir.act import check_unchanged
+from etcdkit.server.datadir.facts import RESTORE_TERM, Facts
+from etcdkit.server.datadir.offline import open_file
+from etcdkit.state.members import Member
+from etcdkit.state.members.membership import MEMBERS_PREFIX
+from etcdkit.state.v2store import V2Store
+from etcdkit.state.v2store.event import EventHistory
+from etcdkit.storage.bolt.rewrite import TEMPORARY_SUFFIX
+from etcdkit.storage.snap.snapshotter import snap_file_name
+from etcdkit.storage.wal import WalSnapshot
+from etcdkit.storage.wal.directory import FIRST_SEGMENT
+from etcdkit.storage.wal.files import storage_errors
+from etcdkit.storage.wal.reader import read_contents
+
+# In the log's directory, which may be a volume of its own.
+_NEW_LOG_NAME: Final = "restored.tmp"
+
+
+def has_placeholder(facts: Facts) -> bool:
+    """Return whether the files are those of a restore without --initial-cluster, before their first election."""
+    log, database = facts.log, facts.database
+    if not (log.is_just_restored and log.last_index == 1 and database.is_intact and database.term <= RESTORE_TERM):
+        return False
+    [entry] = read_contents(os.fspath(facts.data_dir.wal), WalSnapshot()).entries
+    return is_placeholder(Member.from_json(ConfChange.FromString(entry.data).context))
+
+
+def plan_replacement(facts: Facts, planned: NewCluster) -> NewCluster:
+    """Return the cluster of the flags, with the ID that the restored content gives it. Raise StorageError."""
+    with closing(open_file(facts.database.path)) as source:
+        return with_restored_id(planned, source, _read_v2(facts))
+
+
+def replace_placeholder(facts: Facts, new_cluster: NewCluster) -> None:
+    """Raise StorageError."""
+    data_dir, segment = facts.data_dir, FIRST_SEGMENT.file_name()
+    db, new_log = data_dir.db.resolve(), data_dir.wal / _NEW_LOG_NAME
+    new_db = db.with_name(db.name + TEMPORARY_SUFFIX)
+    with storage_errors(f"cannot write the members of --initial-cluster to {data_dir.path}"), data_dir.lock():
+        check_unchanged(facts, with_log=True)
+        new_db.unlink(missing_ok=True)
+        shutil.rmtree(new_log, ignore_errors=True)
+        with closing(open_file(db)) as source:
+            write_database(source, new_db, new_cluster)
+        write_log(new_log, new_cluster, write_snap(data_dir.snap, new_cluster, _read_v2(facts)))
+        new_db.replace(db)
+        sync_directory(db.parent)
+        (new_log / segment).replace(data_dir.wal / segment)
+        sync_directory(data_dir.wal)
+        new_log.rmdir()
+        (data_dir.snap / snap_file_name(term=RESTORE_TERM, index=1)).unlink(missing_ok=True)
+
+
+def _read_v2(facts: Facts) -> V2Store:
+    """Return the v2 store as it was before the placeholder. Deleting that would count in the index, as a write."""
+    store = V2Store()
+    if facts.log.snapshot.is_empty():
+        return store
+    store.recovery(facts.log.snapshot.data)
+    for node in store.root.walk():
+        if node.path == MEMBERS_PREFIX:
+            node.detach()
+    store.current_index -= 1
+    events, store.history = store.history.events()[:-1], EventHistory()
+    for event in events:
+        store.history.add(event)
+    return store
