@@ -196,7 +196,8 @@ def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
 def write_second_history(programs: Path, logs: Path, out: Path) -> dict[str, object]:
     """Restore the first snapshot, so that other changes get the revisions that the archives have already."""
     shutil.copytree(out / "incremental", out / "histories")
-    run(programs / "etcdutl", "snapshot", "restore", out / "snapshot.db", f"--data-dir={logs}/restored.etcd")
+    words = ["snapshot", "restore", out / "snapshot.db", f"--data-dir={logs}/restored.etcd", "--bump-revision=0"]
+    run(programs / "etcdutl", *words)
     flags = [*FLAGS, "--enable-v2=true"]  # a restore has no v2 keys, so authentication would forbid the first
     with start_etcd(logs, binary=programs / "etcd", name="restored", flags=flags) as member:
         for name in ("four", "five"):

@@ -49,7 +49,10 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
     expected, stored = recorded[name], archives.copy(release, tmp_path, path)
     version = name[:3] if name.startswith("3.") else "3.5"
     assert expected["keys"] != expected["old keys"] and expected["auth"] and expected["users"] == ["alice", "root"]
-    if name.endswith(".etcd"):
+    if name == "copied.etcd":  # --force-new-cluster would compact its history
+        data_dir = tmp_path / "restored.etcd"
+        utl("snapshot", "restore", stored, f"--data-dir={data_dir}", "--bump-revision=0")
+    elif name.endswith(".etcd"):
         data_dir = stored
         assert expected["alarms"] == [NOSPACE]
         assert bool(expected["v2"]) == (release.startswith("etcdkit") and version == "3.5")
@@ -58,10 +61,9 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
         source = max(stored.glob("*.db")) if name == "full" else stored
         point = [f"--revision={expected['revision']}"] if name == "incremental" else []
         point += [f"--history={history}"] if history else []
-        utl("snapshot", "restore", source, *point, f"--data-dir={data_dir}")
-    flags = [*FLAGS, *(["--force-new-cluster"] if name == "copied.etcd" else [])]
+        utl("snapshot", "restore", source, *point, f"--data-dir={data_dir}", "--bump-revision=0")
 
-    with start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=flags, wait=False) as member:
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=FLAGS, wait=False) as member:
         assert read_state(member) == expected
         assert expects_checksums(data_dir / "member/snap/db") and not (data_dir / "member/store").exists()
         with connect(member, "alice") as alice, pytest.raises(PermissionDenied):
@@ -71,6 +73,18 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
             assert root.kv.put(b"/new", b"").header.revision == expected["revision"] + 1
         with DIRECT.open(f"{member.client_url}/version") as response:
             assert json.load(response)["etcdserver"].startswith(version)
+
+
+@pytest.mark.parametrize("release", [release for release in STORED if "copied.etcd" in STORED[release]])
+def test_a_copy_is_forced_with_its_keys_and_a_bump(archives, tmp_path: Path, release: str) -> None:
+    expected, copied = read_expected(archives, release)["copied.etcd"], archives.copy(release, tmp_path, "copied.etcd")
+    flags = [*FLAGS, "--force-new-cluster"]
+
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=copied, flags=flags, wait=False) as member:
+        found = read_state(member)
+
+    assert found["revision"] == expected["revision"] + 1_000_000_000
+    assert all(found[part] == expected[part] for part in ("keys", "v2", "users", "auth", "alarms"))
 
 
 @pytest.mark.parametrize("name", ["killed.etcd", "3.7.etcd"])

@@ -202,7 +202,8 @@ def test_a_rescue_from_the_imported_file_prefers_the_verified_records_of_the_sto
 
 
 @pytest.mark.parametrize(
-    ("flags", "refusal"), [("--bump-revision 1000 --mark-compacted", "lacks the restored keys"), ("", "may lack some")]
+    ("flags", "refusal"),
+    [("--bump-revision 1000 --mark-compacted", "lacks the restored keys"), ("--bump-revision=0", "may lack some")],
 )
 def test_a_log_that_upstream_began_beside_a_restored_db_is_not_served_alone(host, flags, refusal):
     host.restore_after_mistake(ours_binary("etcdutl"), flags)

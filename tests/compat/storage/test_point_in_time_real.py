@@ -177,7 +177,7 @@ def test_a_member_starts_from_it(saved: tuple[Path, Notes], served_by: str, tmp_
     folder, notes = saved
     revision = sorted(notes.changes)[len(notes.changes) // 2]
     data_dir = tmp_path / "data"
-    restore(folder, data_dir, f"--revision={revision}")
+    restore(folder, data_dir, f"--revision={revision}", "--bump-revision=0")
     binary = reference_binary("etcd") if served_by == "real" else ours_binary("etcd")
 
     with start_etcd(tmp_path, data_dir=data_dir, binary=binary) as server:

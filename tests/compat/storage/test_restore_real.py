@@ -92,6 +92,7 @@ def restore(
             *("snapshot", "restore", str(snapshot), f"--data-dir={data_dir}", f"--name={name}"),
             *(f"--initial-cluster={cluster}", f"--initial-advertise-peer-urls={urls}"),
             *(f"--initial-cluster-token={TOKEN}", *([f"--wal-dir={wal_dir}"] if wal_dir else [])),
+            *(["--bump-revision=0"] if command == OURS else []),  # as upstream, so that the hashes stay
         ],
         check=True,
         capture_output=True,
