@@ -145,7 +145,7 @@ OK
 $ mkdir -p /data/backup; etcdctl snapshot save /data/backup/etcd.db 2>/dev/null
 Snapshot saved at /data/backup/etcd.db
 """
-# On each host. As guides have it, each member is then a cluster of its own; the README has the way that keeps them one.
+# On each host, as guides have it.
 RESTORE: Final = """
 $ rm -r /var/lib/etcd
 $ ETCDCTL_API=3 etcdctl snapshot restore /data/etcd.db --data-dir=/var/lib/etcd >/dev/null 2>&1; echo $?

@@ -32,7 +32,8 @@ async def check_last_backup(archiver, folder, ledger):
     await run(etcdutl, "snapshot", "verify", archives)
     timelines = await run(etcdutl, "snapshot", "ls", archives)
     assert timelines.startswith("history 1 (newest)"), f"the archiver took the cluster for another one: {timelines}"
-    await run(etcdutl, "snapshot", "restore", archives, "--revision=0", f"--data-dir={folder}/restored.etcd")
+    flags = ["--revision=0", "--bump-revision=0", f"--data-dir={folder}/restored.etcd"]
+    await run(etcdutl, "snapshot", "restore", archives, *flags)
     with await asyncio.to_thread(start_etcd, folder, name="restored", binary=ours_binary("etcd")) as member:
         login = {"user": ROOT, "password": PASSWORD.encode()}
         async with AsyncRpcClient([member.endpoint], command_timeout=PATIENCE_SECONDS, **login) as client:

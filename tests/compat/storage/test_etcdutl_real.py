@@ -182,7 +182,9 @@ def level(output: bytes) -> bytes:
     output = re.sub(rb"(?m)^\d{4}-\d\d-\d\dT[0-9:]+(Z|[+-][0-9:]+)\t", b"TIME\t", output)
     output = re.sub(rb"(?m)^--(at|revision|timeout)\n", b"", output)  # Not of 3.5, in a list of flags to complete.
     output = re.sub(rb', "stack": "[^"]*"', b"", output)
-    output = re.sub(rb"This directory is for a new cluster of ONE member(.*\n){5}", b"", output)
+    # Ours bumps by default, and derives the cluster ID also from the content.
+    output = re.sub(rb"(?m)^.*\t(bumping latest revision|marking revision compacted)\t.*\n", b"", output)
+    output = re.sub(rb'"cluster-id": "\w+"', b'"cluster-id": ID', output)
     output = re.sub(rb'"took": [0-9.e-]+', b'"took": TOOK', output)
     output = re.sub(rb"\b3\.5\.(1|33)\b", b"VERSION", output)
     return re.sub(rb"(?s)Usage:\n.*", lambda page: level_help(page[0]), output)

@@ -196,7 +196,8 @@ def test_ours_makes_what_the_real_one_makes(tmp_path: Path) -> None:
     state = b'{"voters":[%s],"auto_leave":false}' % voters.encode()
     theirs.buckets[b"meta"] = [(key, state if key == b"confState" else value) for key, value in theirs.buckets[b"meta"]]
     assert len(ours.snap.conf_state.voters) == 3
-    assert theirs._replace(snap=ours.snap) == ours
+    assert theirs.metadata[1] != ours.metadata[1]  # our cluster ID depends on the content
+    assert theirs._replace(snap=ours.snap, metadata=(theirs.metadata[0], ours.metadata[1])) == ours
     assert repr(theirs.snap) == repr(ours.snap)
     files = [
         sorted(str(path.relative_to(tmp_path / name)) for path in (tmp_path / name).rglob("*"))

@@ -347,6 +347,7 @@ def restore(cluster, program, snapshot):
             "name": member.name,
             "initial-cluster": describe(cluster.members),
             "initial-advertise-peer-urls": member.peer_url,
+            **({"bump-revision": 0} if program == "ours" else {}),
         }
         command = [etcdutl, "snapshot", "restore", snapshot, *(f"--{name}={text}" for name, text in flags.items())]
         subprocess.run(command, check=True, capture_output=True)

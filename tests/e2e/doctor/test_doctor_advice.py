@@ -74,7 +74,7 @@ def paste(command, typed=""):
 
 def restore_member(advice, member, members, flags="", **source):
     """Run the advised restore for one of the new cluster's members, and start it."""
-    values = {**source, "NAME": member.name, "DATA_DIR": member._data_directory, "NEW_TOKEN": "new"}
+    values = {**source, "NAME": member.name, "DATA_DIR": member._data_directory, "TOKEN": "etcd-cluster"}
     values |= {"PEER_URL": member.peer_url, "ALL_MEMBERS": describe(members)}
     command = re.search("`(etcdutl snapshot restore .*?)`", advice)[1]
     paste(re.sub("[A-Z_]{4,}", lambda word: str(values[word[0]]), command) + f" {flags}")
@@ -184,8 +184,6 @@ def test_a_lost_majority_then_too_few_members_then_their_versions_and_timing(tmp
 
         with Client(survivor.endpoint, timeout=PATIENCE_SECONDS) as alone:
             flags = flags_in(find(alone, "quorum", "1 of 1"), ALL_MEMBERS=describe(cluster.members))
-            assert "Give the new token also to members that join later" in advice
-            flags.append("--initial-cluster-token=new")
             add_flags(lost[0], ["--behave-as=3.6"])
             for member in lost:
                 add_flags(member, flags)

@@ -287,6 +287,8 @@ def each_member_was_restored_alone(operator):
     first, second = operator.members
     operator.skip.append("authentication")  # It would connect to the default peer URL, which is not this test's.
     operator.restore_alone(operator.members)
+    for member in operator.members:
+        operator.force(member, ["--force-new-cluster"])
     operator.put("first", "1", first)
     operator.put("second", "2", second)
     advice = operator.ask("Split brain: ")

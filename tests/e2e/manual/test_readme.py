@@ -57,8 +57,7 @@ Snapshot saved at backup.db
 $ kill -9 $(jobs -p); rm -rf m*.etcd
 $ CLUSTER=m1=http://127.0.0.1:12380,m2=http://127.0.0.1:22380,m3=http://127.0.0.1:32380
 $ for n in 1 2 3; do etcdutl snapshot restore backup.db --name m$n --data-dir m$n.etcd \
-  --initial-cluster $CLUSTER --initial-advertise-peer-urls http://127.0.0.1:${n}2380 \
-  --initial-cluster-token restored --bump-revision 1000000000 --mark-compacted 2>/dev/null; done
+  --initial-cluster $CLUSTER --initial-advertise-peer-urls http://127.0.0.1:${n}2380 2>/dev/null; done
 $ member 1; member 2; member 3
 $ ALL=127.0.0.1:12379,127.0.0.1:22379,127.0.0.1:32379
 $ until etcdctl --endpoints $ALL endpoint health >/dev/null 2>&1; do sleep 0.2; done
