@@ -1,21 +1,43 @@
 """Members without data bootstrap a cluster only if no listed peer can have an earlier one."""
 
+import json
 import shutil
 import signal
 import socket
+import subprocess
+import sys
 from urllib.parse import urlsplit
 
 import pytest
 
+from tests.compat.discovery_host import MAKE_HOST, PREPARE
 from tests.e2e.repairs import check_same_keys, put_keys, read_keys, run_to_exit, start_cluster, start_until
-from tests.harness import free_port, read_page
+from tests.harness import clean_environment, free_port, read_page
 from tests.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.reference import REPOSITORY, reference_binary
 
 OURS = ours_binary("etcd")
 WAITS = "waits for its peers before it bootstraps"
+# The host `b` gets its address only after `a` has begun to wait.
+BY_DNS = """
+serve_names() { sleep infinity | "$PYTHON" -m tests.name_server "$1" >names & names=$!; wait_for ready names; }
+wait_for() { until grep -qs "$1" $2; do sleep 0.1; done; }
+member() {
+  "$ETCD" --name $1 --discovery-srv x.test --initial-advertise-peer-urls http://$1.x.test:2380 \\
+    --listen-peer-urls http://$2:2380 --listen-client-urls http://$2:2379 --advertise-client-urls http://$2:2379 \\
+    2>$1.log &
+}
+serve_names "$BEFORE"
+member a 127.0.0.1
+wait_for 'no answer from\\|ready to serve' a.log
+[ ! -e a.etcd/member/wal ] || exit 1
+kill $names; rm names
+serve_names "$AFTER"
+member b 127.0.0.2
+wait_for 'ready to serve' a.log
+"""
 
 
 def plan(folder, *binaries):
@@ -129,6 +151,20 @@ def test_discovered_founders_wait_for_a_registered_member(tmp_path):
         gone.start(wait=False)
 
         cluster.wait_until_healthy()
+
+
+@pytest.mark.needs("namespaces")
+def test_a_founder_from_dns_waits_for_a_host_that_has_no_address(tmp_path):
+    (tmp_path / "resolv.conf").write_text("nameserver 127.0.0.1\n")
+    before = {"_etcd-server._tcp.x.test SRV": ["0 0 2380 a.x.test.", "0 0 2380 b.x.test."], "a.x.test A": ["127.0.0.1"]}
+    variables = {"BEFORE": json.dumps(before), "AFTER": json.dumps(before | {"b.x.test A": ["127.0.0.2"]})}
+    variables |= {"ETCD": str(OURS), "PYTHON": sys.executable, "PYTHONPATH": str(REPOSITORY)}
+
+    command = [*MAKE_HOST, f"{PREPARE} || exit\n{BY_DNS}"]
+    done = subprocess.run(command, cwd=tmp_path, env=clean_environment(variables), timeout=PATIENCE_SECONDS)
+
+    log = (tmp_path / "a.log").read_text()
+    assert done.returncode == 0 and "no answer from 0 (http://b.x.test:2380" in log, log
 
 
 def test_the_initial_corruption_check_asks_its_peer_and_answers_others_meanwhile(tmp_path):

@@ -7,6 +7,8 @@ DNS has no member names: the record with the address that this member advertises
 ...; names only matter until the members publish their own. Ids are computed from the URLs, so every member must
 advertise exactly the host names in the records.
 
+Upstream leaves out a host that has no address. A founder keeps it, and waits for it: that host may have the data.
+
 Upstream: client/pkg/srv, Config.GetDNSClusterNames.
 """
 
@@ -27,13 +29,14 @@ async def find_cluster_in_dns(
 ) -> dict[str, tuple[str, ...]]:
     """Return the peer URLs by member name from DNS; a starting member must be among them. Raise StartError."""
     suffix = f"-{config.discovery_srv_name}" if config.discovery_srv_name else ""
+    is_founder = is_member and config.initial_cluster_state == "new"
     parts: list[str] = []
     faults: list[str] = []
     for scheme, service in (("https", f"etcd-server-ssl{suffix}"), ("http", f"etcd-server{suffix}")):
         found: list[str] = []
         fields: dict[str, str] = {}
         try:
-            found = await _find_members(config, scheme, service, dns or Dns())
+            found = await _find_members(config, scheme, service, dns or Dns(), is_founder=is_founder)
         except LookupFailed as error:
             faults.append(f"error querying DNS SRV records for _{service} {error}")
             fields = {"error": faults[-1]}
@@ -67,7 +70,7 @@ def _read_cluster(parts: list[str], faults: list[str], log: logging.Logger) -> d
     return parse_initial_cluster(",".join(parts))
 
 
-async def _find_members(config: Config, scheme: str, service: str, dns: Dns) -> list[str]:
+async def _find_members(config: Config, scheme: str, service: str, dns: Dns, *, is_founder: bool) -> list[str]:
     """Return `name=url` for each record of one service. Raise LookupFailed."""
     parsed = [(url, parse_url(url)) for url in config.initial_advertise_peer_urls]
     advertised = {await dns.find_address(each.hostname, int(each.port)): url for url, each in parsed}
@@ -77,12 +80,12 @@ async def _find_members(config: Config, scheme: str, service: str, dns: Dns) -> 
     number = 0
     for target in targets:
         try:
-            address = await dns.find_address(target.host, target.port)
+            own = advertised.get(await dns.find_address(target.host, target.port))
         except LookupFailed as error:
-            fault = str(error)
-            continue
+            own, fault = None, str(error)
+            if not is_founder:
+                continue
         url = f"{scheme}://{target.address}"
-        own = advertised.get(address)
         if own is not None and parse_url(own).scheme != scheme:
             fault = f"bootstrap at {url} from DNS for {service} has scheme mismatch with expected peer {own}"
             continue

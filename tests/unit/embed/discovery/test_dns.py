@@ -87,10 +87,11 @@ def test_the_suffix_of_the_service() -> None:
     assert f"_etcd-server-ssl-x._tcp.{DOMAIN} SRV" in asked
 
 
-def test_a_host_that_has_no_address_is_left_out() -> None:
-    members, _ = find({PLAIN: [*srv(1, 2), f"9 0 1 gone.{DOMAIN}."], **HOSTS})
+@pytest.mark.parametrize(("state", "names"), [("existing", ["0", "me"]), ("new", ["0", "1", "me"])])
+def test_only_a_founder_keeps_a_host_that_has_no_address(state: str, names: list[str]) -> None:
+    members, _ = find({PLAIN: [*srv(1, 2), f"9 0 1 gone.{DOMAIN}."], **HOSTS}, initial_cluster_state=state)
 
-    assert sorted(members) == ["0", "me"]
+    assert sorted(members) == names
 
 
 NO_HOST = (
