@@ -338,6 +338,7 @@ def test_an_empty_setting_stops_the_start(tmp_path, monkeypatch, capfd, flag, va
 def test_a_password_that_is_lost_before_it_was_set_stops_the_member(tmp_path):
     with plan_cluster(tmp_path, (OURS, flags_for(tmp_path, "secret")), (reference_binary("etcd"), [])) as cluster:
         member, other = cluster.members
+        write_founding_log(member.data_dir, member.name, member.initial_cluster)
         member.start(wait=False)
         wait_until(lambda: member.count("added member"))
         member.kill()
