@@ -22,6 +22,7 @@ from etcdkit.sim.clock import Schedule
 from etcdkit.sim.cluster import OperatorRequest, SimulatedCluster
 from etcdkit.sim.cues import Rare
 from etcdkit.sim.faults import NO_FAULTS, Faults
+from etcdkit.sim.founding import has_founding, run_founding
 from etcdkit.sim.initial_root import has_initial_root, run_initial_root
 from etcdkit.sim.log_histories import check_log_history
 from etcdkit.sim.lone_store import LoneStore, has_lone_store
@@ -140,6 +141,7 @@ class Run:
         self.trace = Trace(self.schedule)
         self._faults = faults
         self._has_initial_root = settings is None and has_initial_root(seed)
+        self._has_founding = settings is None and has_founding(seed)
         self._log_rng = random.Random(f"logs {seed}") if settings is None and seed % OWN_LOGS_EVERY == 0 else None
         self._has_lone_store = settings is None and has_lone_store(seed)
         self.cluster: SimulatedCluster | None = None
@@ -149,11 +151,13 @@ class Run:
         try:
             self._run()
             if self._has_initial_root:
-                self._run_initial_root()
+                self._run_extra("new root", run_initial_root)
+            if self._has_founding:
+                self._run_extra("founding", run_founding)
             if self._log_rng is not None:
                 _check_own_logs(self._log_rng)
             if self._has_lone_store:
-                self._run_lone_store()
+                self._run_extra("lone store", lambda *arguments: LoneStore(*arguments).run())
         except Fault as fault:
             return str(fault)
         except Exception as error:  # any error of a member or a check is a fault
@@ -198,20 +202,12 @@ class Run:
             elif self.settings.alarm_share:
                 check_alarms(next(iter(cluster.processes.values())).server.state.applier)
 
-    def _run_initial_root(self) -> None:
-        """Run a second cluster, with a time of its own. After a fault, its trace replaces that of the first."""
+    def _run_extra(self, name: str, run: Callable[[Settings, random.Random, Schedule, Trace], None]) -> None:
+        """Add a short run, with a time of its own. After a fault, its trace replaces that of the first."""
         schedule, first = Schedule(), self.trace
         self.trace = Trace(schedule)
-        run_initial_root(self.settings, self._rng, schedule, self.trace)
-        first.add(0, "new root", self.trace.digest())
-        self.trace = first
-
-    def _run_lone_store(self) -> None:
-        """As `_run_initial_root`."""
-        schedule, first = Schedule(), self.trace
-        self.trace = Trace(schedule)
-        LoneStore(self.settings, self._rng, schedule, self.trace).run()
-        first.add(0, "lone store", self.trace.digest())
+        run(self.settings, self._rng, schedule, self.trace)
+        first.add(0, name, self.trace.digest())
         self.trace = first
 
     def _choose_cluster(self) -> type[SimulatedCluster]:

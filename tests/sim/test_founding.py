@@ -1,0 +1,78 @@
+"""The run with empty founders passes, and finds planted bugs. That module is not compiled."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from etcdkit.base.invariant import InvariantError
+from etcdkit.embed.discovery.founders import Founder
+from etcdkit.embed.settings.errors import AlreadyBootstrapped
+from etcdkit.sim.clock import Schedule
+from etcdkit.sim.founding import run_founding
+from etcdkit.sim.run import Run
+from etcdkit.sim.trace import Trace
+
+# Far more than any of the bugs needs.
+SEEDS_MAX = 300
+
+
+def run(seed):
+    schedule = Schedule()
+    trace = Trace(schedule)
+    run_founding(Run(seed).settings, random.Random(seed), schedule, trace)
+    return trace
+
+
+def take_silence_for_a_new_cluster(self, replies):
+    pass
+
+
+async def trust_a_list_without_a_read(self, reply):
+    return 404
+
+
+def refuse_beside_any_cluster(self, replies):
+    if any(reply.cluster for reply in replies):
+        raise AlreadyBootstrapped(self._planned.member_id)
+
+
+async def never_end_the_read(self, reply):
+    return 0
+
+
+BUGS = [
+    ("_check_all_answer", take_silence_for_a_new_cluster, "has lost its volume, and starts as a founder"),
+    ("_read", trust_a_list_without_a_read, "has lost its volume, and starts as a founder"),
+    ("_check_never_started", refuse_beside_any_cluster, "is refused at its first start"),
+    ("_read", never_end_the_read, "not all founders serve"),
+]
+
+
+def test_no_member_starts_without_its_volume():
+    counts = [run(seed).counts for seed in range(2, 102, 10)]
+
+    assert all(sum(each[event] for each in counts) for event in ("files", "detach", "refuse", "attach"))
+
+
+@pytest.mark.parametrize(("name", "bug", "fault"), BUGS, ids=[bug.__name__ for _, bug, _ in BUGS])
+def test_a_planted_bug_is_found(monkeypatch, name, bug, fault):
+    monkeypatch.setattr(Founder, name, bug)
+    monkeypatch.setattr("etcdkit.sim.founding.HEALING_SECONDS", 30.0)
+
+    def search():
+        for seed in range(2, 10 * SEEDS_MAX, 10):
+            run(seed)
+
+    with pytest.raises(InvariantError, match=fault):
+        search()
+
+
+def test_an_ordinary_seed_has_the_run(monkeypatch):
+    async def refuse(self):
+        raise AlreadyBootstrapped(1)
+
+    monkeypatch.setattr(Founder, "wait", refuse)
+
+    assert "is refused at its first start" in Run(2).find_fault()
