@@ -24,6 +24,7 @@ from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.compaction_policy import PeriodicCompactor
 from etcdkit.sim.settings import Settings
 from etcdkit.state.apply.state_machine import Preloaded, StateMachine
+from etcdkit.state.auth.open_streams import OpenStreams
 from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import MembershipChange
@@ -265,6 +266,16 @@ SERVER_BUGS: dict[str, Bug] = {
     ),
     "permissions are not forgotten after a change": Bug(
         patch=Patch(AuthStore, "_forget_role", remember_permissions), needs=lambda settings: settings.auth_share > 0.1
+    ),
+    "streams are not reviewed": Bug(
+        patch=Patch(OpenStreams, "review", lambda self: None),
+        needs=lambda settings: settings.auth_share,
+        fault="outlives its access",
+    ),
+    "a stream outlives its password": Bug(
+        patch=Patch(AuthStore, "find_password_stamp", lambda self, username: None),
+        needs=lambda settings: settings.auth_share > 0.1,
+        fault="outlives its access",
     ),
     "automatic compaction keeps no history": Bug(
         patch=Patch(PeriodicCompactor, "_find_wanted", compact_everything),

@@ -34,6 +34,7 @@ from etcdkit.sim.rules.configurations import Configurations
 from etcdkit.sim.rules.logs import LeaderLogs
 from etcdkit.sim.rules.promises import LeasePromises
 from etcdkit.sim.rules.states import StateSummaries
+from etcdkit.sim.rules.withdrawals import Sighting
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.v2_requests import V2Answer
 
@@ -72,6 +73,7 @@ class SharedHistory:
         self.attempts = Attempts()
         self.states = StateSummaries()
         self.access = AccessRecords()
+        self.streams: set[Sighting] = set()
         self.promises = LeasePromises()
         self.read_rounds: dict[tuple[int, bytes], BegunRound] = {}  # by member and context
 

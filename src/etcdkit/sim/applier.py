@@ -9,6 +9,7 @@ from etcdkit.pb.raft_values import Entry
 from etcdkit.server.consensus.interfaces import EntryApplier
 from etcdkit.sim.agreement import SharedHistory, V2Tree
 from etcdkit.sim.rules.states import StateSummary, summarize
+from etcdkit.sim.rules.withdrawals import GuardedStreams
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.apply.v2_requests import V2Answer
@@ -37,6 +38,7 @@ class ReportingApplier:
         self._member_id = member_id
         self._backend = backend
         self._stored_index = backend.consistent_index  # at the start
+        self._streams = GuardedStreams(state.applier.auth, history.streams)
         self._slices = 0  # of the unfinished entry
         self.spent_seconds = 0.0
         self.slice_seconds = 0.0  # the virtual time of this turn; 0 if it has applied nothing
@@ -59,6 +61,7 @@ class ReportingApplier:
             return None
         self.spent_seconds += ENTRY_SECONDS
         self.slice_seconds = SLICE_SECONDS
+        self._streams.look()
         outcome = self._applier.apply_entry(entry)
         if outcome is None:
             self._slices += 1
@@ -79,10 +82,12 @@ class ReportingApplier:
 
     def end_turn(self) -> None:
         self.slice_seconds = 0.0
+        self._streams.look()
         self.report()  # clients may have their results by now
 
     def report(self) -> None:
         """Report the applied entries: the WAL holds them durably now."""
+        self._streams.report()
         unsynced, self._unsynced = self._unsynced, []
         for entry, request_id, result, tree, summary in unsynced:
             self._history.note_applied(self._member_id, entry, request_id, result, tree)

@@ -15,6 +15,7 @@ from etcdkit.sim.linearizability import HistoryCheck
 from etcdkit.sim.model import Model
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import ALL_KEYS, Range, read_answer, to_proposal
+from etcdkit.sim.rules.withdrawals import check_sightings
 from etcdkit.state.alarm import CORRUPT
 from etcdkit.storage.schema.buckets import KEY
 
@@ -35,6 +36,7 @@ def judge(cluster: SimulatedCluster) -> list[str]:
     )
     faults += cluster.history.states.check_keys(history.model)
     faults += cluster.history.access.check(history.model.auth)
+    faults += check_sightings(cluster.history.streams, history.model.auth)
     for watcher in cluster.watchers:
         faults += watcher.check(history.model)
     processes = list(cluster.running())
