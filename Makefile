@@ -166,7 +166,7 @@ damage-cluster: dev   ## the same in a cluster under load, whose members must re
 repair-model: dev     ## all states of self-repair with FAULTS among five members (default 2), and PATHS on real ones (default 20)
 	ETCDKIT_MODEL_FAULTS=$${FAULTS:-2} ETCDKIT_MODEL_PATHS=$${PATHS:-20} .venv/bin/python -m pytest -s tests/unit/server/datadir/test_repair_model.py tests/e2e/recovery/test_repair_paths.py
 
-rescue-model: dev     ## recovery of randomly corrupted members against a model, SEEDS of them (default 200, about 2 minutes)
+rescue-model: dev     ## recovery of randomly corrupted members against a model, SEEDS of them (default 200, about 5 minutes)
 	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py
 
 attacks: dev          ## hostile clients against a cluster, SECONDS each (default 30, about 25 minutes; needs an idle machine)
