@@ -75,7 +75,6 @@ def _apply_log(
         waiting=(),
         lease_clock=environment.loop.time,
         on_granted=lambda ttl_seconds: None,
-        on_auth_switch=lambda: None,
     )
     with environment.start_progress.step("replaying the WAL"):
         for entry in recovered.entries:
