@@ -73,7 +73,9 @@ def wait_for_roles(client, voters, learners, *names):
 
 
 def read_lag(machines):
-    return follow(machines, read_steps(LAG)).split()[-1]
+    """With the usual timeout, because doctor waits that long for a standby that is cut off."""
+    [([name], text)] = read_steps(LAG)
+    return machines[name].retry(f"ETCDCTL_COMMAND_TIMEOUT=5s {text.strip()} | grep '[0-9]'").split()[-1]
 
 
 def wait_for_standby(machines):
