@@ -43,6 +43,7 @@ LEASE_SECONDS = 1_000_000
 COMPACTED_AT = 10
 # So that a data directory has a .snap file, and entries after it.
 FLAGS = ("--snapshot-count=25", "--bcrypt-cost=4")
+OPEN_V2 = "--enable-v2=true"  # authentication would close the v2 API; 3.6 and 3.7 refuse the flag
 # A data directory keeps its peer URLs. Unlike a port, a socket in the working directory is free at each later start.
 PEER_URLS = {name: f"unix://{name}:2380" for name in ("m1", "m2", "m3")}
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -161,8 +162,9 @@ def save(etcdctl: Path, member: EtcdProcess, target: Path, *flags: str) -> dict[
 
 def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
     etcd, etcdctl, etcdutl = (programs / name for name in ("etcd", "etcdctl", "etcdutl"))
-    expected = {}
-    with start_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=FLAGS) as member:
+    expected, help_text = {}, run(etcd, "--help")
+    flags = [*FLAGS, OPEN_V2] if "--behave-as" in help_text else FLAGS
+    with start_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=flags) as member:
         fill(member, etcdctl)
         expected["snapshot.db"] = save(etcdctl, member, out / "snapshot.db")
         if "--incremental" in run(etcdctl, "snapshot", "save", "--help"):
@@ -177,7 +179,7 @@ def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
         run(etcdutl, "backup", "--with-v3", f"--data-dir={out}/stopped.etcd", f"--backup-dir={out}/copied.etcd")
         expected["copied.etcd"] = expected["stopped.etcd"]
     # The store is not committed after the start, so the last writes are only in the log.
-    flags = [*FLAGS, "--backend-batch-interval=1h"]
+    flags = [*flags, "--backend-batch-interval=1h"]
     with start_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=flags, wait=False) as member:
         write_more(member, "killed", raises_alarm=True)
         expected["killed.etcd"] = read_state(member)
@@ -185,7 +187,6 @@ def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
     if "--history" in run(etcdutl, "snapshot", "restore", "--help"):
         expected |= {"histories:1": expected["incremental"], "histories:2": write_second_history(programs, logs, out)}
     expected["aged.etcd"] = write_aged(programs, logs, out / "aged.etcd")
-    help_text = run(etcd, "--help")
     for version in ("3.6", "3.7") if "--behave-as" in help_text else ():
         expected |= write_as(version, programs, logs, out)
     if "--auto-join" in help_text:
@@ -198,7 +199,7 @@ def write_second_history(programs: Path, logs: Path, out: Path) -> dict[str, obj
     shutil.copytree(out / "incremental", out / "histories")
     words = ["snapshot", "restore", out / "snapshot.db", f"--data-dir={logs}/restored.etcd", "--bump-revision=0"]
     run(programs / "etcdutl", *words)
-    flags = [*FLAGS, "--enable-v2=true"]  # a restore has no v2 keys, so authentication would forbid the first
+    flags = [*FLAGS, OPEN_V2]
     with start_etcd(logs, binary=programs / "etcd", name="restored", flags=flags) as member:
         for name in ("four", "five"):
             write_more(member, name)
@@ -209,6 +210,7 @@ def write_second_history(programs: Path, logs: Path, out: Path) -> dict[str, obj
 def write_aged(programs: Path, logs: Path, data_dir: Path) -> dict[str, object]:
     """Free many pages at once. LMDB reuses those first, so the records of later commits collect in its free tree."""
     flags = ["--bcrypt-cost=4", "--backend-batch-interval=1ms"]
+    flags += [OPEN_V2] * ("--behave-as" in run(programs / "etcd", "--help"))
     with start_etcd(logs, binary=programs / "etcd", data_dir=data_dir, flags=flags) as member:
         fill(member, programs / "etcdctl")
         with connect(member) as client:
@@ -238,7 +240,7 @@ def auto_joined(etcd: Path, logs: Path, folder: Path) -> Iterator[list[EtcdProce
     """Run three members with `--auto-join` and their data in `folder`. They are healthy when the block begins."""
     (logs / "password").write_text(PASSWORD)
     listed = ",".join(f"{name}={url}" for name, url in PEER_URLS.items())
-    joining = [*FLAGS, "--auto-join", "--auto-join-user=root", f"--auto-join-password-file={logs}/password"]
+    joining = [*FLAGS, OPEN_V2, "--auto-join", "--auto-join-user=root", f"--auto-join-password-file={logs}/password"]
     with chdir(logs), ExitStack() as stack:
         members = []
         for name, url in PEER_URLS.items():

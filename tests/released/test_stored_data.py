@@ -16,7 +16,7 @@ from tests.clients.machine import released_etcd
 from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.released.stored_data import DIRECT, FLAGS, auto_joined, connect, read_cluster_state, read_state, run
+from tests.released.stored_data import DIRECT, FLAGS, OPEN_V2, auto_joined, connect, read_cluster_state, read_state, run
 from tests.unit.server.datadir.members import utl
 from tools.releases import PREVIOUS
 
@@ -35,6 +35,10 @@ STORED["etcdkit-1.0.0"] = STORED["etcdkit-0.7.0"] = STORED["etcdkit-0.6.1"] = ST
 STORED["etcdkit-1.1.0"] = STORED["etcdkit-1.0.0"]
 SINGLE = [(release, name) for release in STORED for name in STORED[release] if name != "auto-join"]
 JOINED = [release for release in STORED if "auto-join" in STORED[release]]
+
+
+def flags_for(name):
+    return FLAGS if name.startswith(("3.6", "3.7")) else (*FLAGS, OPEN_V2)
 
 
 def read_expected(archives, release):
@@ -63,7 +67,9 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
         point += [f"--history={history}"] if history else []
         utl("snapshot", "restore", source, *point, f"--data-dir={data_dir}", "--bump-revision=0")
 
-    with start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=FLAGS, wait=False) as member:
+    with start_etcd(
+        tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=flags_for(name), wait=False
+    ) as member:
         assert read_state(member) == expected
         assert expects_checksums(data_dir / "member/snap/db") and not (data_dir / "member/store").exists()
         with connect(member, "alice") as alice, pytest.raises(PermissionDenied):
@@ -78,7 +84,7 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
 @pytest.mark.parametrize("release", [release for release in STORED if "copied.etcd" in STORED[release]])
 def test_a_copy_is_forced_with_its_keys_and_a_bump(archives, tmp_path: Path, release: str) -> None:
     expected, copied = read_expected(archives, release)["copied.etcd"], archives.copy(release, tmp_path, "copied.etcd")
-    flags = [*FLAGS, "--force-new-cluster"]
+    flags = [*FLAGS, OPEN_V2, "--force-new-cluster"]
 
     with start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=copied, flags=flags, wait=False) as member:
         found = read_state(member)
@@ -94,7 +100,7 @@ def test_a_rollback_to_the_previous_release_keeps_all_data(archives, tmp_path, n
     expected = read_expected(archives, f"etcdkit-{PREVIOUS}")[name]
 
     for step, binary in enumerate([ours_binary("etcd"), previous, ours_binary("etcd")]):
-        with start_etcd(tmp_path, binary=binary, data_dir=tmp_path / name, flags=FLAGS, wait=False) as member:
+        with start_etcd(tmp_path, binary=binary, data_dir=tmp_path / name, flags=flags_for(name), wait=False) as member:
             assert read_state(member) == expected
             with connect(member) as root:
                 root.maintenance.disarm()
@@ -110,7 +116,7 @@ def test_a_release_before_0_5_refuses_a_converted_store_and_opens_its_export(arc
     converted, exported = archives.copy(stored, tmp_path, name), tmp_path / "exported.etcd"
 
     def start(binary, data_dir):
-        return start_etcd(tmp_path, binary=binary, data_dir=data_dir, flags=FLAGS, wait=False)
+        return start_etcd(tmp_path, binary=binary, data_dir=data_dir, flags=flags_for(name), wait=False)
 
     with start(ours_binary("etcd"), converted) as member:
         with connect(member) as root:
