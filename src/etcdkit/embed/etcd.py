@@ -58,7 +58,7 @@ from etcdkit.embed.settings.validate import check_server_settings
 from etcdkit.embed.startup_log import log_closed, log_listeners, log_serving, log_starting
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.traffic import checking_traffic
-from etcdkit.embed.v2_guard import warn_of_hidden_v2, warn_of_open_v2
+from etcdkit.embed.v2_guard import warn_of_hidden_v2
 from etcdkit.server.bootstrap.new_cluster import NewCluster
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.loop import RaftLoop
@@ -193,7 +193,6 @@ class Etcd:
             services.admit_calls()
             if not server.recovered.is_new:
                 warn_of_other_members(config, server.membership.get_members(), log)
-            warn_of_open_v2(server, config)
             warn_of_hidden_v2(server, config)
             await self._self_repair.before_serving(server)
             await self._listeners.listen_to_clients()

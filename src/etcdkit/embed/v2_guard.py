@@ -11,22 +11,15 @@ from etcdkit.server.server import Server
 from etcdkit.state.v2store.user_content import AUTH_ENABLED
 
 
-def warn_of_open_v2(server: Server, config: Config) -> None:
-    """Warn if v3 authentication keeps clients from their v2 keys. Call it after the replay."""
-    if is_v2_served(config) and is_v2_closed(server, config) and server.state.v2store.has_had_keys:
-        log_warn(
-            server.log,
-            "v3 authentication closes the v2 API, which has been used; set --enable-v2 to true or false",
-        )
-
-
 def warn_of_hidden_v2(server: Server, config: Config) -> None:
-    """Warn if only --initial-root-password-file keeps clients from their v2 keys. Call it after the replay."""
-    if _is_v2_possible(config) and not is_v2_served(config) and server.state.v2store.has_had_keys:
-        log_warn(
-            server.log,
-            "--initial-root-password-file turns off the v2 API, which has been used; set --enable-v2 to true or false",
-        )
+    """Warn if a default keeps clients from their v2 keys. Call it after the replay."""
+    if not (_is_v2_possible(config) and server.state.v2store.has_had_keys):
+        return
+    rest = "the v2 API, which has been used; set --enable-v2 to true or false"
+    if not is_v2_served(config):
+        log_warn(server.log, f"--initial-root-password-file turns off {rest}")
+    elif is_v2_closed(server, config):
+        log_warn(server.log, f"v3 authentication closes {rest}")
 
 
 def is_v2_served(config: Config) -> bool:
