@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 
 from etcdkit.base.log import LineHandler, parse_level
-from etcdkit.base.log_output import LogPipe, Output
+from etcdkit.base.log.output import LogPipe, Output
 
 
 def logger_to(output: Output, level: str = "info") -> logging.Logger:

@@ -6,7 +6,7 @@
     python tools/compiled.py note       remember that what was compiled was made from the sources as they are now
 
 A compiled module hides its .py file. Whoever edits one and forgets to build would run the old code: tests refuse to,
-and the programs warn (src/etcdkit/base/stale_build.py reads the note).
+and the programs warn (src/etcdkit/base/install/stale_build.py reads the note).
 """
 
 from __future__ import annotations

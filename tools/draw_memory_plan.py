@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.charts import WIDTH, draw_svg, draw_text
-from etcdkit.base.memory_limit import default_budget_bytes
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_limit import default_budget_bytes
+from etcdkit.base.host.memory_plan import MemoryPlan
 
 PICTURE: Final = Path(__file__).resolve().parent.parent / "docs/internals/memory-plan.svg"
 LIMITS_MIB: Final = (256, 512, 1024, 4096)

@@ -29,5 +29,5 @@ jobs:
           python -m venv .venv
           .venv/bin/pip install '.[test]'
       - run: >-
-          .venv/bin/python -m pytest tests/unit/base/test_system.py
+          .venv/bin/python -m pytest tests/unit/base/host/test_system.py
           tests/unit/testing/test_{cluster,member,process,server}.py

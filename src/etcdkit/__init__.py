@@ -240,7 +240,7 @@ def __getattr__(name: str) -> object:
 # `etcd`, `python -m etcdkit` and `python -m etcdkit.sim` warn if what they run is stale. All others, above all etcdctl,
 # which starts often, pay for these comparisons only.
 if sys.argv and (sys.argv[0] == "-m" or sys.argv[0].endswith("/etcd")):
-    from etcdkit.base.stale_build import stay_uncompiled, warn_if_stale
+    from etcdkit.base.install.stale_build import stay_uncompiled, warn_if_stale
 
     warn_if_stale()
     stay_uncompiled()

@@ -14,7 +14,7 @@ import gc
 import sys
 from dataclasses import replace
 
-from etcdkit.base.stale_build import prefer_sources
+from etcdkit.base.install.stale_build import prefer_sources
 
 
 def main() -> int:

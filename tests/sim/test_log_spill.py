@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.server.snapshot import log_compaction, log_spill
 from etcdkit.sim.__main__ import describe_failure
 from etcdkit.sim.run import Run, run_seed

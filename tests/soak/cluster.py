@@ -7,7 +7,7 @@ from contextvars import ContextVar
 from pathlib import Path
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.system import find_port_owners
+from etcdkit.base.host.system import find_port_owners
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from tests.e2e.clusters.board import Board
 from tests.e2e.clusters.links import STRANGER, ProxiedLinks

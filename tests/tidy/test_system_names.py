@@ -1,4 +1,4 @@
-"""Outside base/system.py, the source uses only those names of the system that every build of Python has."""
+"""Outside base/host/system.py, the source uses only those names of the system that every build of Python has."""
 
 import ast
 
@@ -56,9 +56,9 @@ def test_optional_names_come_from_one_module():
     found = [
         f"{name_of(path)}: {module}.{name}"
         for path in source_files()
-        if name_of(path) != "base/system.py"
+        if name_of(path) != "base/host/system.py"
         for module, name in find_system_names(path.read_text())
         if name not in PORTABLE[module].split() and (module, name) not in WINDOWS_ONLY
     ]
 
-    assert not found, "give it a fallback in base/system.py, or list it as portable"
+    assert not found, "give it a fallback in base/host/system.py, or list it as portable"

@@ -24,7 +24,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base.stale_build import prefer_sources
+from etcdkit.base.install.stale_build import prefer_sources
 from tools.environment import REPOSITORY
 from tools.mutation.guards import Mutant, find_mutants, shuffle
 from tools.mutation.planting import plant

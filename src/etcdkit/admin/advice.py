@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.admin.errors import AdminError
-from etcdkit.base.key_text import safe_text
+from etcdkit.base.display.key_text import safe_text
 
 if TYPE_CHECKING:
     from etcdkit.server.repair.rescue import Rescued

@@ -17,9 +17,9 @@ from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
-from etcdkit.base.go_text import quote
-from etcdkit.base.timeouts import system_timeout
-from etcdkit.base.urls import Url, join_host_port, split_host_port
+from etcdkit.base.go.text import quote
+from etcdkit.base.go.urls import Url, join_host_port, split_host_port
+from etcdkit.base.host.timeouts import system_timeout
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.dial.reasons import dial_text, handshake_reason, is_from_openssl
 from etcdkit.transport.http1.request_head import HttpAnswer, format_head

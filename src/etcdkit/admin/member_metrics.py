@@ -8,7 +8,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, exchange
-from etcdkit.base.urls import Url
+from etcdkit.base.go.urls import Url
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.transport.http1.request_head import HttpAnswer
 

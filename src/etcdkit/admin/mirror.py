@@ -23,8 +23,8 @@ from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.admin.errors import AdminError
+from etcdkit.base.display.key_text import key_text
 from etcdkit.base.errors import UNKNOWN, Compacted, EtcdError, FutureRev, PermissionDenied
-from etcdkit.base.key_text import key_text
 from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.client.rpc.request import (
     ZERO_BYTE,

@@ -17,9 +17,9 @@ from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.errors import AdminError, InvalidDatabase, InvalidSetting, reason_of
 from etcdkit.admin.later_requests import describe_foreign_log, find_member
 from etcdkit.admin.point_in_time import PointInTime, check_is_whole, snapshot_at
-from etcdkit.base.file_digest import has_digest, matches_digest
+from etcdkit.base.disk.file_digest import has_digest, matches_digest
+from etcdkit.base.go.urls import UrlError, parse_urls
 from etcdkit.base.invariant import StorageError
-from etcdkit.base.urls import UrlError, parse_urls
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import check_initial_cluster

@@ -16,7 +16,7 @@ from etcdkit.admin.access import DEFAULT_LOG, HEALTH_KEY, AdminLog, ClusterAcces
 from etcdkit.admin.errors import AdminError, request_errors
 from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, parse_metrics
 from etcdkit.base.errors import EtcdError, PermissionDenied
-from etcdkit.base.go_text import human_bytes
+from etcdkit.base.go.text import human_bytes
 from etcdkit.base.ids import format_id
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.endpoint import Endpoint

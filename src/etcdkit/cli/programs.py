@@ -15,7 +15,7 @@ from contextlib import suppress
 from importlib.util import find_spec
 from typing import Final, NoReturn
 
-from etcdkit.base.processor import find_processor_fault
+from etcdkit.base.host.processor import find_processor_fault
 from etcdkit.cli.common.signals import exit_on_termination
 from etcdkit.transport.http2.choice import VARIABLE, find_binding_fault
 
@@ -49,7 +49,7 @@ def etcd() -> NoReturn:
     """Run `etcd`."""
     exit_on_termination()
     _check_machine("etcd")
-    from etcdkit.base.installation import resolve_links
+    from etcdkit.base.install.installation import resolve_links
     from etcdkit.cli.etcd.collector import lasting_imports
     from etcdkit.cli.etcd.process import set_process_name, set_signal_actions
 
@@ -94,11 +94,11 @@ def advice_before(program: str) -> str:
     wanted = os.environ.get(VARIABLE, "")
     # A misspelled value must not turn the demand off.
     if program != "etcdutl" and wanted not in ("", "h2") and find_binding_fault():
-        from etcdkit.base.reinstall import describe_compiling  # its imports would slow down every start
+        from etcdkit.base.install.reinstall import describe_compiling  # its imports would slow down every start
 
         return f"{program} needs a compiled installation for {VARIABLE}={wanted}: {describe_compiling()}"
     if lacks_server_libraries():
-        from etcdkit.base.reinstall import describe_reinstall
+        from etcdkit.base.install.reinstall import describe_reinstall
 
         return f"{program} needs the libraries of a server: {describe_reinstall()}"
     return ""

@@ -17,8 +17,8 @@ import tomllib
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Final
 
-from etcdkit.base.duration import parse_nanoseconds
-from etcdkit.base.go_text import GoError
+from etcdkit.base.go.duration import parse_nanoseconds
+from etcdkit.base.go.text import GoError
 from etcdkit.base.password_file import read_password
 from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.client.rpc.endpoint import Endpoint

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, Protocol, get_args
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.client.rpc import request as build
 from etcdkit.client.space import Space, Text, to_bytes, to_number
 from etcdkit.client.values import Order

@@ -10,8 +10,8 @@ from enum import Enum
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from etcdkit.base.duration import parse_nanoseconds
-from etcdkit.base.go_text import FALSE_TEXTS, TRUE_TEXTS
+from etcdkit.base.go.duration import parse_nanoseconds
+from etcdkit.base.go.text import FALSE_TEXTS, TRUE_TEXTS
 from etcdkit.client.errors import NotSent
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.dialing import DIAL_SECONDS

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
 
-from etcdkit.base.pem import PemFile, read_pem
+from etcdkit.base.certificates.pem import PemFile, read_pem
 from etcdkit.client.log import logger
 from etcdkit.transport.dial.context import load_key_pair, make_context
 from etcdkit.transport.dial.renewal import ClientFiles, ClientPems

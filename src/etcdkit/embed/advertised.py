@@ -11,7 +11,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Sequence
 
-from etcdkit.base.urls import parse_url
+from etcdkit.base.go.urls import parse_url
 from etcdkit.embed.settings.config import CLIENT_URL_DEFAULT, INITIAL_CLUSTER_DEFAULT, PEER_URL_DEFAULT, Config
 
 

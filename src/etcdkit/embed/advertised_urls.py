@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import logging
 
+from etcdkit.base.go.urls import is_unspecified
 from etcdkit.base.log import log_warn
-from etcdkit.base.urls import is_unspecified
 from etcdkit.embed.settings.config import Config
 
 

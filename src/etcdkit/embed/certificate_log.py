@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from etcdkit.base.certificate_expiry import WARNING_SECONDS, format_expiry
+from etcdkit.base.certificates.expiry import WARNING_SECONDS, format_expiry
 from etcdkit.base.log import log_info, log_warn
 
 CHECK_SECONDS: Final = 24 * 3600.0

@@ -12,8 +12,8 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 from etcdkit.api.dashboard.member_calls import MemberCalls, PeerChannels
 from etcdkit.api.ops.responses import error_response
 from etcdkit.api.v3.local import LocalMethods
-from etcdkit.base.installation import RESTART_ADVICE, is_replaced
-from etcdkit.base.tasks import run_on_thread
+from etcdkit.base.install.installation import RESTART_ADVICE, is_replaced
+from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.embed.ops import ServerOps
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls

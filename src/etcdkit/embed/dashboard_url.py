@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
-from etcdkit.base.urls import Url, is_address, join_host_port
+from etcdkit.base.go.urls import Url, is_address, join_host_port
 from etcdkit.embed.settings.config import Config
 
 

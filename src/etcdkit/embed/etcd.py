@@ -23,16 +23,16 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from etcdkit.base.disk.files import sync_directory
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.files import sync_directory
+from etcdkit.base.host.memory_limit import default_budget_bytes, find_memory_limit
+from etcdkit.base.host.processor import find_processor_fault
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import EntriesLost, InvariantError, MemberRemoved, StorageError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
-from etcdkit.base.processor import find_processor_fault
-from etcdkit.base.reprs import describe
-from etcdkit.base.start_progress import StartProgress
-from etcdkit.base.tasks import run_on_thread
+from etcdkit.base.log.start_progress import StartProgress
+from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.embed.advertised import with_real_ports
 from etcdkit.embed.advertised_urls import warn_of_unspecified_urls
 from etcdkit.embed.auto_join.tickets import TicketFile, Tickets, give_up_ticket

@@ -33,8 +33,8 @@ from etcdkit.api.v3.range_stream import RangeStreamApi
 from etcdkit.api.v3.top import TopApi
 from etcdkit.api.v3.watch import WatchApi
 from etcdkit.api.v3.watch_call import Scheduler
-from etcdkit.base.allowance import get_allowance
 from etcdkit.base.errors import UNAVAILABLE, Stopped
+from etcdkit.base.loop.allowance import get_allowance
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.traffic import build_traffic
 from etcdkit.pb.rpc_table import RPC_BY_NAME, UNARY

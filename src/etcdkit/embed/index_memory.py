@@ -10,8 +10,8 @@ import logging
 import sys
 from typing import Final
 
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.server import Server
 from etcdkit.state.mvcc.index import Index
 

@@ -8,9 +8,9 @@ from contextlib import suppress
 from importlib import import_module
 from typing import Final
 
-from etcdkit.base.installation import RESTART_ADVICE, is_replaced
+from etcdkit.base.install.installation import RESTART_ADVICE, is_replaced
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import run_on_thread
+from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.server.metrics.source import MetricsSource
 
 CHECK_SECONDS: Final = 5.0

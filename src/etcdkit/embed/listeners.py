@@ -17,8 +17,8 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
+from etcdkit.base.go.urls import Url, parse_url
 from etcdkit.base.log import log_error, log_info
-from etcdkit.base.urls import Url, parse_url
 from etcdkit.embed.dashboard_url import find_dashboard_url
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_dashboard

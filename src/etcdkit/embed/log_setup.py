@@ -7,7 +7,7 @@ import logging
 from typing import Any, Final
 
 from etcdkit.base.log import UnknownLevel, build_logger
-from etcdkit.base.log_output import DEFAULT_OUTPUT, JOURNAL_OUTPUT, LogOutputError, LogRotation, check_is_single_file
+from etcdkit.base.log.output import DEFAULT_OUTPUT, JOURNAL_OUTPUT, LogOutputError, LogRotation, check_is_single_file
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import ConfigError
 

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterable
 
 from etcdkit.base.log import Duration, log_error, log_info, log_warn
-from etcdkit.base.start_progress import StartProgress
+from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.embed.bootstrap_defrag import maybe_defragment
 from etcdkit.embed.settings.config import PEER_URL_DEFAULT, V2_NOT_YET, V2_SKIP_CHECK, Config
 from etcdkit.embed.settings.errors import StartError

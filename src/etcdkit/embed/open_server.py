@@ -16,7 +16,7 @@ from contextlib import ExitStack
 from typing import Final
 
 from etcdkit.base.invariant import LogRefused
-from etcdkit.base.start_progress import StartProgress
+from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.embed.member_files import (
     check_v2_content,
     check_v2_flags,

@@ -13,8 +13,8 @@ from collections.abc import Sequence
 from ipaddress import ip_address
 from typing import Final
 
-from etcdkit.base.urls import Url, is_address, parse_url
-from etcdkit.base.x509 import X509Fields
+from etcdkit.base.certificates.x509 import X509Fields
+from etcdkit.base.go.urls import Url, is_address, parse_url
 from etcdkit.transport.tls import Credentials
 
 # From where a listener can be reached, in rising order.

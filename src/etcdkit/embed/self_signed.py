@@ -15,8 +15,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.go.urls import is_address
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import is_address
 from etcdkit.embed.settings.errors import StartError
 
 CERT_NAME: Final = "cert.pem"

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.base.errors import Stopped
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.base.standby import STANDBY_NAME
-from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.drain import is_open_ended, wait_last_answers
 from etcdkit.embed.grpc_methods import GuardedScheduler, build_grpc_api
 from etcdkit.embed.settings.config import Config

@@ -11,10 +11,10 @@ import sys
 
 import google_crc32c
 
-from etcdkit.base import system
+from etcdkit.base.display.passwords import hide_url_password
+from etcdkit.base.go.urls import Url
+from etcdkit.base.host import system
 from etcdkit.base.log import Duration, log_info, log_warn
-from etcdkit.base.passwords import hide_url_password
-from etcdkit.base.urls import Url
 from etcdkit.base.version import GIT_SHA, RELEASE
 from etcdkit.embed.dashboard_url import find_dashboard_url
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention

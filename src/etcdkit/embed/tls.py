@@ -17,8 +17,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.go.urls import is_address, parse_url
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import is_address, parse_url
 from etcdkit.embed.peer_access import PeerAccess
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError

@@ -10,7 +10,7 @@ from etcdkit.api.traffic.audit import AuditLog
 from etcdkit.api.traffic.audit_file import AuditFile, open_output
 from etcdkit.api.traffic.limits import ClientLimits, Exemptions
 from etcdkit.api.traffic.traffic import Traffic
-from etcdkit.base.log_rotation import LogRotation
+from etcdkit.base.log.rotation import LogRotation
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.metrics.source import MetricsSource

@@ -5,7 +5,7 @@ from __future__ import annotations
 from urllib.parse import urlsplit
 
 from etcdkit.api.ops.web_guard import WebGuard
-from etcdkit.base.urls import is_local, parse_url
+from etcdkit.base.go.urls import is_local, parse_url
 from etcdkit.embed.settings.config import Config
 
 

@@ -7,7 +7,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.transport.dial.reasons import dial_text
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.srv import SrvTarget

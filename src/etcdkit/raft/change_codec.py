@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.go_text import quote
+from etcdkit.base.go.text import quote
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_CONF_CHANGE_V2, Entry

@@ -7,7 +7,7 @@ Upstream: raft/util.go.
 
 from __future__ import annotations
 
-from etcdkit.base.go_text import quote
+from etcdkit.base.go.text import quote
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, HardState, Message, Snapshot
 from etcdkit.raft.change_codec import decode_entry

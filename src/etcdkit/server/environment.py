@@ -11,7 +11,7 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from etcdkit.base.start_progress import StartProgress
+from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.membership.leader_view import PeerFetch
 from etcdkit.state.mvcc.answer import SLICE_KVS

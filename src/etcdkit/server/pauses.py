@@ -11,8 +11,8 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.base.isolation import isolated
 from etcdkit.base.log import Duration, log_warn
+from etcdkit.base.loop.isolation import isolated
 from etcdkit.server.core_wait import CoreWait
 from etcdkit.server.metrics.histogram import Histogram
 from etcdkit.server.metrics.source import PAUSE_BUCKETS, Histograms

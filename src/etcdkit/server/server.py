@@ -26,13 +26,13 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from etcdkit.base.allowance import get_allowance
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError, MemberRemoved
-from etcdkit.base.isolation import isolated
 from etcdkit.base.log import log_error, log_info, log_warn, named
+from etcdkit.base.loop.allowance import get_allowance
+from etcdkit.base.loop.isolation import isolated
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.base.request_ids import RequestIdGenerator
-from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.config import RaftConfig
 from etcdkit.raft.rawnode import RawNode

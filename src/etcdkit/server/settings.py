@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from etcdkit.base.behavior import AUTO, BEHAVIORS, V3_5, Behavior
-from etcdkit.base.memory_limit import BUDGET_BYTES_WITHOUT_LIMIT
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_limit import BUDGET_BYTES_WITHOUT_LIMIT
+from etcdkit.base.host.memory_plan import MemoryPlan
 
 Number = TypeVar("Number", int, float)
 

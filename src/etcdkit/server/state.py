@@ -6,7 +6,7 @@ from collections.abc import Callable, Container, Iterator
 from contextlib import closing
 
 from etcdkit.base.log import log_info
-from etcdkit.base.start_progress import StartProgress
+from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.server.bootstrap.own_version import list_superseded_versions
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.environment import Environment

@@ -16,7 +16,7 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import Canceled, EtcdError
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.sim.client import APPLIED_ERRORS, UNSURE_ERRORS
 from etcdkit.sim.cues import Rare
 from etcdkit.sim.rules.member import ObservedMember

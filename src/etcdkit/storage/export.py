@@ -24,7 +24,7 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 from typing import IO, Any, BinaryIO, Final
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.storage.backend.compact_copy import CompactCopy, CopyUnavailable
 from etcdkit.storage.backend.jobs.child_process import Parent, run_child
 from etcdkit.storage.backend.reader import BackendReader

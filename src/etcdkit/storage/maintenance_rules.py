@@ -10,8 +10,8 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.disk_space import RESERVE_BYTES, check_room, free_bytes, reserve_for
-from etcdkit.base.memory_plan import CLIENT_SNAPSHOTS_MAX
+from etcdkit.base.disk.space import RESERVE_BYTES, check_room, free_bytes, reserve_for
+from etcdkit.base.host.memory_plan import CLIENT_SNAPSHOTS_MAX
 
 # -- which tasks run together
 

@@ -12,8 +12,8 @@ from typing import NoReturn
 
 import pytest
 
+from etcdkit.base.display.reprs import without_passwords
 from etcdkit.base.errors import FAILED_PRECONDITION, EtcdError
-from etcdkit.base.reprs import without_passwords
 
 
 def refuse_calls(monkeypatch: pytest.MonkeyPatch, endpoints: Sequence[str]) -> None:

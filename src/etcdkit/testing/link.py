@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final, Self
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.testing.links import Links
 
 _SERVER: Final = "server"

@@ -14,7 +14,7 @@ from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import Future
 from typing import Any, Final, TypeVar
 
-from etcdkit.base.system import find_port_owners
+from etcdkit.base.host.system import find_port_owners
 from etcdkit.base.thread_pool import with_thread_pool
 from etcdkit.testing.ports import HOST
 

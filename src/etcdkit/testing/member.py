@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base import reprs
+from etcdkit.base.display import reprs
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
-from etcdkit.base.system import find_port_owners, list_process_group
+from etcdkit.base.host.system import find_port_owners, list_process_group
 from etcdkit.testing.ports import HOST, free_port
 from etcdkit.testing.process import LOOK_SECONDS, Process
 from etcdkit.testing.program import Program

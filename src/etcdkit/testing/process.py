@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base.system import is_stopped
+from etcdkit.base.host.system import is_stopped
 
 # The pause between two looks at a process.
 LOOK_SECONDS: Final = 0.005

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Self
 
-from etcdkit.base.reprs import describe, without_passwords
+from etcdkit.base.display.reprs import describe, without_passwords
 from etcdkit.testing.access import Access
 from etcdkit.testing.target import Target
 

@@ -9,8 +9,8 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final, Generic, Self, TypeVar
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.cli.programs import advice_before
 from etcdkit.testing.access import ROOT, Access, enable_authentication
 from etcdkit.testing.certificates import Certificates

@@ -26,8 +26,8 @@ import socket
 import stat
 from typing import Final
 
-from etcdkit.base import system
-from etcdkit.base.umask import inherited_umask
+from etcdkit.base.disk.umask import inherited_umask
+from etcdkit.base.host import system
 from etcdkit.transport.acceptor import Acceptor, Factory
 from etcdkit.transport.dial.lookup import find_places
 

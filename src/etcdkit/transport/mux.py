@@ -24,7 +24,7 @@ import sys
 from collections.abc import Callable
 from typing import Final, Protocol
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.base.log import log_warn
 from etcdkit.transport.tls import TlsServer
 

@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from etcdkit.base.urls import is_address, join_host_port
+from etcdkit.base.go.urls import is_address, join_host_port
 from etcdkit.transport.host_names import resolve
 
 if TYPE_CHECKING:

@@ -4,7 +4,7 @@ import logging
 
 from etcdkit.base.log import *  # noqa: F403
 from etcdkit.base.log import LineHandler, parse_level
-from etcdkit.base.log_output import LogPipe, Output
+from etcdkit.base.log.output import LogPipe, Output
 from etcdpy import _warn_moved
 
 _warn_moved(__name__, "etcdkit.base.log")

@@ -18,7 +18,7 @@ import pytest
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.urls import Url
+from etcdkit.base.go.urls import Url
 from etcdkit.cli.common.tls import client_context
 from etcdkit.client.tls import context_from_files
 from etcdkit.testing.launcher import OURS

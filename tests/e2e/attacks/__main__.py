@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.certificates import Authority

@@ -20,9 +20,9 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from etcdkit import admin
 from etcdkit.admin.doctor.checks import CHECKS
-from etcdkit.base.certificate_expiry import find_first_expiry
+from etcdkit.base.certificates.expiry import find_first_expiry
+from etcdkit.base.certificates.x509 import read_der
 from etcdkit.base.errors import NoSpace
-from etcdkit.base.x509 import read_der
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer

@@ -14,8 +14,8 @@ import pytest
 
 from etcdkit import Client, admin
 from etcdkit.admin import doctor
+from etcdkit.base.display.quorum_advice import RECOVER_QUORUM
 from etcdkit.base.errors import EtcdError, NoSpace
-from etcdkit.base.quorum_advice import RECOVER_QUORUM
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster

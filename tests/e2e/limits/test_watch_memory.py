@@ -10,7 +10,7 @@ from typing import Final
 
 import pytest
 
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.watch.unsynced import STEP_BYTES_MAX
 from tests.e2e.member.test_range_stream import address_of, resident_bytes, stream_bytes_max

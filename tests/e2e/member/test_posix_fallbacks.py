@@ -22,7 +22,7 @@ def run_like_macos(*command):
 
 
 def test_the_fallbacks_are_forced():
-    code = "from etcdkit.base import system; print(system.IS_LINUX, system.IS_MACOS); open('/proc/self/stat')"
+    code = "from etcdkit.base.host import system; print(system.IS_LINUX, system.IS_MACOS); open('/proc/self/stat')"
 
     done = run_like_macos(sys.executable, "-c", code)
 

@@ -15,7 +15,7 @@ from typing import Final
 import pytest
 
 from etcdkit.base.errors import UNIMPLEMENTED, Compacted, EtcdError
-from etcdkit.base.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
+from etcdkit.base.host.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
 from tests.harness import EtcdProcess, clean_environment, start_etcd

@@ -85,7 +85,7 @@ with EtcdCluster(3) as cluster:
 def test_the_priority_is_lowered_if_the_filter_allows_it(action, call, steps, tmp_path):
     code = """
 import os, resource
-from etcdkit.base.system import lower_priority
+from etcdkit.base.host.system import lower_priority
 resource.setrlimit(resource.RLIMIT_CORE, (resource.getrlimit(resource.RLIMIT_CORE)[1],) * 2)
 print(os.getpriority(os.PRIO_PROCESS, 0))
 lower_priority(1)

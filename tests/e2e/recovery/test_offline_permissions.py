@@ -9,7 +9,7 @@ from etcdkit.cli.etcdutl.main import run as etcdutl
 from tests.harness import start_etcd
 from tests.ours import ours_binary
 from tests.reference import reference_binary
-from tests.unit.base.test_folders import USER, needs_root
+from tests.unit.base.disk.test_folders import USER, needs_root
 
 
 @needs_root

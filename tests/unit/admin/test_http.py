@@ -12,7 +12,7 @@ from time import monotonic
 import pytest
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, exchange
-from etcdkit.base.urls import parse_url
+from etcdkit.base.go.urls import parse_url
 from etcdkit.client.tls import default_context
 from etcdkit.transport.http1.request_head import HttpAnswer
 from tests.certificates import Authority

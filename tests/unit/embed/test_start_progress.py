@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdkit.base import start_progress
-from etcdkit.base.start_progress import StartProgress
+from etcdkit.base.log import start_progress
+from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.embed.etcd import Etcd
 from etcdkit.embed.self_repair import start
 from etcdkit.pb.rpc_pb2 import PutRequest

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.base.urls import parse_url
+from etcdkit.base.go.urls import parse_url
 from etcdkit.base.version import RELEASE
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_dashboard, log_starting

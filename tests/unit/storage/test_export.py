@@ -17,7 +17,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdkit.base.disk_space import RESERVE_BYTES
+from etcdkit.base.disk.space import RESERVE_BYTES
 from etcdkit.storage import export
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.jobs.runner import JobError

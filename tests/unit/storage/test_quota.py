@@ -3,8 +3,8 @@
 import errno
 import os
 
-from etcdkit.base import system
-from etcdkit.base.disk_space import is_full, is_no_space
+from etcdkit.base.disk.space import is_full, is_no_space
+from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.storage.backend.full_disk import explain_failure

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit import Client
-from etcdkit.base.reinstall import describe_reinstall
+from etcdkit.base.install.reinstall import describe_reinstall
 from etcdkit.base.version import RELEASE
 from etcdkit.testing import EtcdServer, installed
 from tests.patience import PATIENCE_SECONDS, wait_until

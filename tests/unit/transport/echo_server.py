@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod, UnaryMethod
 from etcdkit.transport.http1.server import HttpServer

@@ -11,8 +11,8 @@ import pytest
 import uvloop
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.go.urls import Url
 from etcdkit.base.log import silent_logger
-from etcdkit.base.urls import Url
 from etcdkit.transport import host_names
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.grpc.blocking import BlockingChannel

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, StreamMethod, UnaryMethod
 from etcdkit.transport.http2.server import Session, make_endpoint

@@ -18,7 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.storage.bolt.reader import BoltReader, Item
 
 PART_SUFFIX: Final = ".part"

@@ -11,7 +11,7 @@ import time
 from etcdkit.admin.access import AdminLog, ClusterAccess
 from etcdkit.admin.errors import DownloadError, reason_of
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import human_bytes
+from etcdkit.base.go.text import human_bytes
 from etcdkit.client.sync.maintenance import download_snapshot
 
 

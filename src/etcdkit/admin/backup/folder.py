@@ -40,8 +40,8 @@ from etcdkit.admin.archive.lineage import (
 )
 from etcdkit.admin.backup.retention import Retention
 from etcdkit.admin.errors import AdminError, FileError, file_errors
-from etcdkit.base import system
-from etcdkit.base.files import open_private
+from etcdkit.base.disk.files import open_private
+from etcdkit.base.host import system
 
 # Archives contain all keys and the password hashes of all users.
 FILE_MODE: Final = 0o600

@@ -44,7 +44,7 @@ from etcdkit.admin.backup.saver import (
 )
 from etcdkit.admin.backup.times import Times
 from etcdkit.admin.errors import AdminError
-from etcdkit.base.files import open_private
+from etcdkit.base.disk.files import open_private
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.writer import BoltWriter

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from etcdkit.admin.backup.folder import replace_text
-from etcdkit.base import system
-from etcdkit.base.files import open_private
+from etcdkit.base.disk.files import open_private
+from etcdkit.base.host import system
 from etcdkit.storage.bolt.reader import Item
 
 # The last line may be half a line. Those of older versions have no fingerprint.

@@ -6,8 +6,8 @@ import shlex
 from typing import Final
 
 from etcdkit.admin.doctor.facts import ClusterFacts, MemberFacts
+from etcdkit.base.display.quorum_advice import describe_restore
 from etcdkit.base.ids import format_id
-from etcdkit.base.quorum_advice import describe_restore
 
 # All removals come first: a wrong member must not pass its data on, and a stopped one may be missed for the quorum.
 REPLACE_MEMBERS: Final = (

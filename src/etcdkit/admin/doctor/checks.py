@@ -12,12 +12,12 @@ from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, MemberFacts
 from etcdkit.admin.doctor.facts import Finding as Finding
 from etcdkit.admin.doctor.roles import find_differences
 from etcdkit.admin.doctor.standby import check_standby
-from etcdkit.base.certificate_expiry import WARNING_SECONDS, format_expiry
-from etcdkit.base.disk_space import reserve_for
+from etcdkit.base.certificates.expiry import WARNING_SECONDS, format_expiry
+from etcdkit.base.disk.space import reserve_for
+from etcdkit.base.display.quorum_advice import RECOVER_QUORUM
 from etcdkit.base.errors import PermissionDenied, UserEmpty
-from etcdkit.base.go_text import human_bytes
+from etcdkit.base.go.text import human_bytes
 from etcdkit.base.ids import format_id
-from etcdkit.base.quorum_advice import RECOVER_QUORUM
 from etcdkit.base.standby import STANDBY_NAME
 from etcdkit.pb import rpc_pb2 as rpc
 

@@ -22,7 +22,7 @@ from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding, check_is_c
 from etcdkit.admin.doctor.facts import ClusterFacts
 from etcdkit.admin.doctor.standby import find_lag
 from etcdkit.admin.doctor.survey import Survey
-from etcdkit.base.key_text import safe_text
+from etcdkit.base.display.key_text import safe_text
 from etcdkit.base.thread_pool import with_thread_pool
 
 if TYPE_CHECKING:

@@ -11,9 +11,9 @@ from typing import Final, NamedTuple
 
 from etcdkit.admin.doctor.roles import RoleView
 from etcdkit.admin.doctor.split_brain import LogReading, describe_split
+from etcdkit.base.go.urls import is_local
 from etcdkit.base.ids import format_id
 from etcdkit.base.standby import STANDBY_NAME
-from etcdkit.base.urls import is_local
 from etcdkit.pb import rpc_pb2 as rpc
 
 _PLAIN_NAME: Final = re.compile(r"[\w.:/@-]+", re.ASCII)

@@ -15,9 +15,9 @@ from typing import Final
 from etcdkit.admin.backup.v2_keys import KEYS_PATH, lists_keys
 from etcdkit.admin.http import NoResponse
 from etcdkit.admin.member_metrics import fetch_metrics, fetch_page, parse_metrics
+from etcdkit.base.certificates.x509 import read_der
 from etcdkit.base.errors import EtcdError, PermissionDenied, UserEmpty, UserNotFound
-from etcdkit.base.urls import is_local, split_host_port
-from etcdkit.base.x509 import read_der
+from etcdkit.base.go.urls import is_local, split_host_port
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.transport.dial.context import make_context

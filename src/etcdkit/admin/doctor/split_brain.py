@@ -16,9 +16,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from itertools import combinations
 
+from etcdkit.base.display.quorum_advice import OTHER_CLUSTER_IDS
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
-from etcdkit.base.quorum_advice import OTHER_CLUSTER_IDS
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.pb import rpc_pb2 as rpc
 

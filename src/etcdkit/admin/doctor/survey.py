@@ -23,7 +23,8 @@ from etcdkit.admin.doctor.roles import RoleView, find_differences
 from etcdkit.admin.doctor.split_brain import read_logs
 from etcdkit.admin.errors import ClusterRefused
 from etcdkit.admin.member_metrics import NoMetrics
-from etcdkit.base.certificate_expiry import find_first_expiry
+from etcdkit.base.certificates.expiry import find_first_expiry
+from etcdkit.base.display.quorum_advice import CHOOSE_CLUSTER
 from etcdkit.base.errors import (
     DEADLINE_EXCEEDED,
     UNAVAILABLE,
@@ -33,10 +34,9 @@ from etcdkit.base.errors import (
     PermissionDenied,
     UserEmpty,
 )
+from etcdkit.base.go.urls import is_unspecified
 from etcdkit.base.ids import format_id
-from etcdkit.base.patience import wait_patiently
-from etcdkit.base.quorum_advice import CHOOSE_CLUSTER
-from etcdkit.base.urls import is_unspecified
+from etcdkit.base.loop.patience import wait_patiently
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, BinaryIO, NamedTuple
 
 from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, file_errors
 from etcdkit.admin.keys.bulk import BulkClient, PathOrFile, ShowProgress, name_of, show_nothing
-from etcdkit.base import system
+from etcdkit.base.disk.files import sync_name
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.files import sync_name
+from etcdkit.base.host import system
 from etcdkit.client.keys.export_file import ExportWriter, error_line
 from etcdkit.client.keys.prefix import ValueReader
 from etcdkit.client.space import Text, to_bytes, to_number

@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.admin.errors import AdminError, FileError, file_errors
 from etcdkit.admin.keys.bulk import BulkClient, PathOrFile, ShowProgress, name_of, show_nothing
 from etcdkit.admin.keys.spool import KeySpool, open_spool
+from etcdkit.base.display.key_text import key_text
 from etcdkit.base.errors import PERMISSION_DENIED, EtcdError, NoSpace, PossiblyApplied, TooManyOps
-from etcdkit.base.key_text import key_text
 from etcdkit.client.keys.export_file import ExportedKey, InvalidLine, read_export
 from etcdkit.client.keys.imports import (
     IMPORT_KEYS_MAX,

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
 from etcdkit.admin.errors import FileError
-from etcdkit.base.key_text import key_text
+from etcdkit.base.display.key_text import key_text
 from etcdkit.client.keys.export_file import ExportedKey, InvalidLine
 
 

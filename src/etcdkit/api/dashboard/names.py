@@ -8,7 +8,7 @@ from __future__ import annotations
 from etcdkit.api.dashboard.access import list_readable_ranges
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.base.errors import PERMISSION_DENIED, EtcdError
-from etcdkit.base.tasks import wait_for_turn
+from etcdkit.base.loop.tasks import wait_for_turn
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import ZERO_BYTE, range_request
 from etcdkit.pb import rpc_pb2 as rpc

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from etcdkit.base.quorum_advice import CHOOSE_CLUSTER, OTHER_CLUSTER_IDS, RECOVER_QUORUM
+from etcdkit.base.display.quorum_advice import CHOOSE_CLUSTER, OTHER_CLUSTER_IDS, RECOVER_QUORUM
 
 GOOD: Final = "good"
 WARN: Final = "warn"

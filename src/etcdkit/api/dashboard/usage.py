@@ -12,7 +12,7 @@ from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.api.dashboard.streams import json_line
 from etcdkit.base.errors import PERMISSION_DENIED, EtcdError
-from etcdkit.base.tasks import wait_for_turn
+from etcdkit.base.loop.tasks import wait_for_turn
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import range_request
 from etcdkit.client.usage.scan import ALL_KEYS, UsageScan, is_filled_by_history

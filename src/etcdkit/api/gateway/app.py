@@ -48,7 +48,7 @@ from etcdkit.base.errors import (
     UNKNOWN,
     EtcdError,
 )
-from etcdkit.base.tasks import run_in_turns, wait_for_turn
+from etcdkit.base.loop.tasks import run_in_turns, wait_for_turn
 from etcdkit.pb.rpc_table import RPC_BY_NAME, RPC_BY_PATH
 from etcdkit.state.mvcc.answer import size_of
 from etcdkit.transport.grpc.refusals import too_large

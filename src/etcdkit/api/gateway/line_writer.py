@@ -9,7 +9,7 @@ from typing import Final
 from etcdkit.api.gateway.exchange import PART_BYTES, Exchange
 from etcdkit.api.gateway.lines import Lines, Text
 from etcdkit.api.gateway.paths import Rpc
-from etcdkit.base.tasks import wait_for_turn
+from etcdkit.base.loop.tasks import wait_for_turn
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 
 WATCH_PATH: Final = RPC_BY_NAME["Watch/Watch"].path

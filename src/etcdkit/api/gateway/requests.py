@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from etcdkit.api.gateway.exchange import Exchange
 from etcdkit.api.gateway.go_json import Incomplete, JsonError, parse_first
-from etcdkit.base.tasks import run_in_turns
+from etcdkit.base.loop.tasks import run_in_turns
 from etcdkit.state.mvcc.answer import Steps
 
 # How long an incomplete request may become; the largest message fits, with base64 and JSON.

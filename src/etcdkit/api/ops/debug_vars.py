@@ -12,7 +12,7 @@ import sys
 import threading
 
 from etcdkit.api.ops.source import OpsSource
-from etcdkit.base.passwords import hide_passwords
+from etcdkit.base.display.passwords import hide_passwords
 
 
 def debug_vars_body(source: OpsSource) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from ipaddress import ip_address
 
-from etcdkit.base.urls import is_address
+from etcdkit.base.go.urls import is_address
 
 
 def host_name(host: str) -> str:

@@ -25,7 +25,7 @@ from starlette.routing import BaseRoute, Route
 from etcdkit.api.ops.profile_file import ProfileFile, StackFrame
 from etcdkit.api.ops.responses import error_response, text_response
 from etcdkit.api.ops.sampler import Sampler, Stack, stack_of
-from etcdkit.base.passwords import hide_passwords
+from etcdkit.base.display.passwords import hide_passwords
 
 PREFIX: Final = "/debug/pprof"
 # Go's default, also if the parameter is invalid.

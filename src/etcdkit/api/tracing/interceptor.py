@@ -20,7 +20,7 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 from etcdkit.api.tracing.operations import Attributes
 from etcdkit.api.tracing.traced_call import TRACED_CALL_KEY, TracedCall, TracedStream
 from etcdkit.api.v3.local import LocalCall, WebOrigin
-from etcdkit.base.isolation import isolated
+from etcdkit.base.loop.isolation import isolated
 from etcdkit.pb.rpc_table import UNARY
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2.server import Stream

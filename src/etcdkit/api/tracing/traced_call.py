@@ -13,7 +13,7 @@ from opentelemetry.trace import INVALID_SPAN, Span, StatusCode, Tracer, set_span
 
 from etcdkit.api.tracing.operations import find_operation
 from etcdkit.base import errors
-from etcdkit.base.isolation import isolated
+from etcdkit.base.loop.isolation import isolated
 from etcdkit.pb.rpc_pb2 import LeaseGrantRequest
 from etcdkit.pb.rpc_table import BIDI_STREAM, RPC_BY_PATH
 from etcdkit.transport.grpc.call import Call, StreamHandler

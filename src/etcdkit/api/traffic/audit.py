@@ -17,9 +17,9 @@ from typing import Final
 
 from etcdkit.api.traffic.audit_file import AuditFile, format_moment
 from etcdkit.api.traffic.visit import DENIED, DONE, LIMITED, UNCERTAIN, Visit
-from etcdkit.base.allowance import get_allowance
-from etcdkit.base.isolation import report_failure
-from etcdkit.base.key_text import key_text
+from etcdkit.base.display.key_text import key_text
+from etcdkit.base.loop.allowance import get_allowance
+from etcdkit.base.loop.isolation import report_failure
 from etcdkit.state.mvcc.answer import Steps, run_steps
 
 # Longer keys and names are cut. A byte takes at most five characters.

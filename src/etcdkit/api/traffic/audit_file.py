@@ -20,10 +20,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.disk_space import RESERVE_BYTES, check_room
+from etcdkit.base.disk.space import RESERVE_BYTES, check_room
 from etcdkit.base.log import log_warn
-from etcdkit.base.log_output import STDERR, STDOUT, Output, StreamOutput
-from etcdkit.base.log_rotation import LogRotation, RotatingFile
+from etcdkit.base.log.output import STDERR, STDOUT, Output, StreamOutput
+from etcdkit.base.log.rotation import LogRotation, RotatingFile
 
 # About 100,000 lines: three seconds of a member under full load.
 QUEUED_BYTES_MAX: Final = 16 << 20

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from etcdkit.base.go_text import quote
+from etcdkit.base.go.text import quote
 
 FORM_METHODS: Final = ("POST", "PUT", "PATCH")
 FORM_TYPE: Final = "application/x-www-form-urlencoded"

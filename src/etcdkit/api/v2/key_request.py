@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Final
 
 from etcdkit.api.v2.form import Form, FormError, parse_form
-from etcdkit.base.go_text import FALSE_TEXTS, TRUE_TEXTS
+from etcdkit.base.go.text import FALSE_TEXTS, TRUE_TEXTS
 from etcdkit.state.v2store import V2Error
 from etcdkit.state.v2store import errors as codes
 from etcdkit.state.v2store.requests import RequestV2

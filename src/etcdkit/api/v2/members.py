@@ -29,8 +29,8 @@ from etcdkit.api.v2.exchange import (
 )
 from etcdkit.api.v2.unauthorized import Unauthorized
 from etcdkit.base.errors import EtcdError, MemberExist, MemberNotFound, PeerURLExist
+from etcdkit.base.go.urls import read_urls
 from etcdkit.base.ids import format_id
-from etcdkit.base.urls import read_urls
 from etcdkit.server.membership.leader_view import LeaderView
 from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.state.members import ClusterMembership, Member

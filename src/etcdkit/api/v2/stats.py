@@ -18,7 +18,7 @@ from typing import Final
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
 from etcdkit.api.v2.exchange import JSON_FIELD, HttpResponse, message_response, method_refusal, text_refusal
 from etcdkit.api.v2.leader_since import LeaderSince
-from etcdkit.base.duration import format_nanoseconds
+from etcdkit.base.go.duration import format_nanoseconds
 from etcdkit.base.ids import format_id
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.state.members import ClusterMembership

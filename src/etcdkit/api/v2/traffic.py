@@ -17,7 +17,7 @@ from etcdkit.api.traffic.visit import DENIED, DONE, FAILED, LIMITED, UNCERTAIN, 
 from etcdkit.api.v2.access import claimed_name
 from etcdkit.api.v2.exchange import HttpResponse
 from etcdkit.api.v2.key_request import PREFIX, parse_key_request
-from etcdkit.base.isolation import report_failure
+from etcdkit.base.loop.isolation import report_failure
 from etcdkit.state.v2store import V2Error
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.state.v2store.store import clean_path

@@ -11,7 +11,7 @@ from etcdkit.api.v3.dispatch import Dispatcher, unary
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.interceptors.authentication import token_of
 from etcdkit.base.errors import MemberBadURLs
-from etcdkit.base.urls import read_urls
+from etcdkit.base.go.urls import read_urls
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.server.requests.service import Service

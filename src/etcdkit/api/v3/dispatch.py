@@ -18,8 +18,8 @@ from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.interceptors.slow_calls import SlowCalls
 from etcdkit.api.v3.local import LocalCall
 from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, EtcdError, unexpected
-from etcdkit.base.isolation import report_failure
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.isolation import report_failure
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb.rpc_table import READ, RPC_BY_PATH
 from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.requests.service import Service

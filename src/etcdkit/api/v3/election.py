@@ -17,7 +17,7 @@ from etcdkit.api.v3.local import LocalMethods
 from etcdkit.api.v3.queue_calls import WaiterCalls, local_queue, waiting_queue
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream, unary_that_waits
 from etcdkit.base.errors import UNKNOWN, AuthError, EtcdError, LeaseNotFound, NoLeader, Stopped
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.client.core.failure import find_class, status_text
 from etcdkit.client.rpc.queue import Place, Queue
 from etcdkit.client.rpc.request import compare, put_request, txn_request

@@ -17,7 +17,7 @@ from google.protobuf.message import DecodeError
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, known_bytes, refuse
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import Canceled, EtcdError
-from etcdkit.base.tasks import run_in_turns
+from etcdkit.base.loop.tasks import run_in_turns
 from etcdkit.base.varint import decode_varint
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_table import PAGE_BYTES_FIELD

@@ -25,7 +25,7 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import INTERNAL, EtcdError, LeaseNotFound, NoLeader
-from etcdkit.base.tracebacks import without_frames
+from etcdkit.base.loop.tracebacks import without_frames
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.call import Call

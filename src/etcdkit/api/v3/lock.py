@@ -6,7 +6,7 @@ from etcdkit.api.v3.local import LocalMethods
 from etcdkit.api.v3.queue_calls import QueueCalls, waiting_queue
 from etcdkit.api.v3.waiting_call import unary_that_waits
 from etcdkit.base.errors import UNKNOWN, EtcdError
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.client.rpc.method import KV_DELETE_RANGE
 from etcdkit.client.rpc.queue import LOCK_LOST_TEXT
 from etcdkit.pb import rpc_pb2, v3lock_pb2

@@ -10,7 +10,7 @@ from typing import Final
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, unary
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import ABORTED, UNKNOWN, EtcdError
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.membership.downgrade import Downgrades
 from etcdkit.server.membership.leader_transfer import LeaderTransfer

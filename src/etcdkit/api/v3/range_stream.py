@@ -25,7 +25,7 @@ from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.interceptors.stream_permission import StreamPermission
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream
 from etcdkit.base.errors import UNIMPLEMENTED, EtcdError, NoLeader
-from etcdkit.base.tasks import TaskOwner, wait_for_turn
+from etcdkit.base.loop.tasks import TaskOwner, wait_for_turn
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.range_chunks import CHUNK_BYTES, ChunkSteps, chunk_steps

@@ -16,7 +16,7 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.dispatch import refuse
 from etcdkit.base.errors import UNKNOWN, EtcdError
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.transport.grpc.call import Call, StreamHandler
 
 

@@ -32,7 +32,7 @@ from google.protobuf.message import DecodeError
 from etcdkit.api.v3.watch_call import Scheduler, WatchCall
 from etcdkit.api.v3.watch_grants import WatchGrants
 from etcdkit.base.errors import INTERNAL, EtcdError, NoLeader, RequestTooManyRequests, unexpected
-from etcdkit.base.isolation import report_failure
+from etcdkit.base.loop.isolation import report_failure
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.auth.open_streams import End
 from etcdkit.state.auth.read_access import ListRanges

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from etcdkit.base.behavior import BEHAVIORS, V3_5, Behavior
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go.text import quote_text
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 
 BEHAVE_AS_VARIABLE: Final = "ETCDCTL_BEHAVE_AS"

@@ -15,8 +15,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from etcdkit.base.duration import parse_nanoseconds
-from etcdkit.base.go_text import GoError, parse_bool, parse_int, parse_uint, quote_text
+from etcdkit.base.go.duration import parse_nanoseconds
+from etcdkit.base.go.text import GoError, parse_bool, parse_int, parse_uint, quote_text
 
 BOOL: Final = "bool"
 STRING: Final = "string"

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.go_text import to_system_text
+from etcdkit.base.go.text import to_system_text
 
 # For `subprocess`. The files that Python opens are never inherited. On Windows, Go passes only the standard streams.
 CLOSE_FDS: Final = sys.platform == "win32"

@@ -14,7 +14,7 @@ import signal
 import sys
 from typing import TYPE_CHECKING, TextIO
 
-from etcdkit.base.go_text import to_bytes, to_system_text
+from etcdkit.base.go.text import to_bytes, to_system_text
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
@@ -61,7 +61,7 @@ def keep_directory_bytes(text: str) -> str:
 
 def safe_message(text: str) -> str:
     """Return `safe_text`, but keep the bytes that a legacy locale can print: a path must stay usable."""
-    from etcdkit.base.key_text import safe_text  # it loads compiled code, which a start does not need
+    from etcdkit.base.display.key_text import safe_text  # it loads compiled code, which a start does not need
 
     text = keep_directory_bytes(text)
     as_shown = to_bytes(text).decode(sys.getfilesystemencoding(), "surrogateescape")

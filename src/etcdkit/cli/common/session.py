@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, TypeVar
 
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.go_text import to_bytes, to_system_text
+from etcdkit.base.go.text import to_bytes, to_system_text
 from etcdkit.cli.common.exits import BAD_ARGS, Exit, command_text
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.output import print_error

@@ -12,7 +12,7 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.admin.errors import AdminError
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.go_text import quote, to_text
+from etcdkit.base.go.text import quote, to_text
 from etcdkit.cli.common.printer.base import SnapshotStatus
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.storage.bolt.pages import PAGE_BYTES_MIN, BoltError, decode_meta

@@ -7,7 +7,7 @@ import sys
 import time
 from typing import Any, Final
 
-from etcdkit.base.go_text import hex_bytes, human_bytes, quote, to_bytes
+from etcdkit.base.go.text import hex_bytes, human_bytes, quote, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.printer.choice import check_format

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import logging
 
+from etcdkit.base.display.passwords import hide_url_password
 from etcdkit.base.log import log_warn
-from etcdkit.base.passwords import hide_url_password
 from etcdkit.embed.discovery.attempts import DUPLICATE_ID, DUPLICATE_NAME, FULL
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import DiscoveryFailed

@@ -8,10 +8,10 @@ import shlex
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from etcdkit.base.go_text import to_bytes
+from etcdkit.base.go.text import to_bytes
+from etcdkit.base.go.urls import parse_url
 from etcdkit.base.log import write_beside_log
-from etcdkit.base.log_output import STDERR, StreamOutput
-from etcdkit.base.urls import parse_url
+from etcdkit.base.log.output import STDERR, StreamOutput
 from etcdkit.embed.settings.config import CLIENT_URL_DEFAULT, Config
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.urls import split_host_port
+from etcdkit.base.go.urls import split_host_port
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.validate import TLS_VERSIONS

@@ -17,9 +17,9 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, NoReturn
 
+from etcdkit.base.disk.umask import make_files_private
 from etcdkit.base.invariant import MemberRemoved, StorageError
 from etcdkit.base.log import close_logger, log_fatal, log_info, log_warn
-from etcdkit.base.umask import make_files_private
 from etcdkit.cli.etcd.allocator import keep_freed_memory
 from etcdkit.cli.etcd.collector import collect_rarely, keep_started_objects
 from etcdkit.cli.etcd.open_files import raise_open_files_limit

@@ -19,7 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 
 NAME: Final = b"etcd"
 STDERR: Final = 2

@@ -18,11 +18,11 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from etcdkit.base.disk_space import is_no_space
-from etcdkit.base.duration import format_duration
+from etcdkit.base.disk.space import is_no_space
+from etcdkit.base.display.passwords import hide_passwords
+from etcdkit.base.go.duration import format_duration
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import build_logger, close_logger, log_fatal, log_info, log_warn
-from etcdkit.base.passwords import hide_passwords
 from etcdkit.cli.etcd.usage import USAGE, flags_text, version_text
 from etcdkit.embed.log_setup import build_configured_logger
 from etcdkit.embed.settings.config import V2_NOT_YET, Config

@@ -20,7 +20,7 @@ from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import Final, NamedTuple
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.server.pauses import PAUSE_SECONDS, WAITING_SECONDS_MIN, Pauses
 
 # A pause can begin right after a check, so it is measured too short by this time at most.

@@ -10,8 +10,8 @@ from contextlib import closing, redirect_stdout
 
 from etcdkit.admin.errors import request_errors
 from etcdkit.admin.keys.bulk import BulkClient
-from etcdkit.base.go_text import hex_bytes
-from etcdkit.base.key_text import key_text
+from etcdkit.base.display.key_text import key_text
+from etcdkit.base.go.text import hex_bytes
 from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.etcdctl.progress_bar import REFRESH_SECONDS, ProgressBar, terminal_columns
 from etcdkit.cli.etcdctl.session import Session

@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from etcdkit.base.go_text import quote_text, to_bytes, to_system_text
+from etcdkit.base.go.text import quote_text, to_bytes, to_system_text
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.inherited import CLOSE_FDS
 

@@ -17,7 +17,7 @@ from contextlib import suppress
 from time import monotonic, sleep
 from typing import Final
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.cli.etcdctl.child import start_child
 
 # From SIGTERM to SIGKILL. It is short, because the next holder of a lock may run already.

@@ -14,7 +14,7 @@ import os
 from math import ceil
 from typing import Final
 
-from etcdkit.base.duration import format_nanoseconds
+from etcdkit.base.go.duration import format_nanoseconds
 
 REFRESH_SECONDS: Final = 0.2
 

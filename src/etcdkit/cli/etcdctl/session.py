@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import GoError, join_escapes, to_bytes, to_text
+from etcdkit.base.go.text import GoError, join_escapes, to_bytes, to_text
 from etcdkit.cli.common.behave_as import BEHAVE_AS_VARIABLE, read_behavior
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit
 from etcdkit.cli.common.flags import INT, ParsedFlags
@@ -370,7 +370,7 @@ class Session(CommandSession):
             )
 
     def _print_settings(self) -> None:
-        from etcdkit.base.passwords import HIDDEN, hide_password, hide_url_password
+        from etcdkit.base.display.passwords import HIDDEN, hide_password, hide_url_password
 
         lines = []
         for flag in GLOBAL_FLAGS:
@@ -384,7 +384,7 @@ class Session(CommandSession):
             elif flag.kind == INT:
                 shown = str(value)
             elif isinstance(value, int):
-                from etcdkit.base.duration import format_nanoseconds
+                from etcdkit.base.go.duration import format_nanoseconds
 
                 shown = format_nanoseconds(value)
             elif isinstance(value, str):

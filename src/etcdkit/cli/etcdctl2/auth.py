@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from typing import Any, Final, NamedTuple
 
-from etcdkit.base.go_text import to_bytes
+from etcdkit.base.go.text import to_bytes
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
 from etcdkit.cli.etcdctl2.client import JSON, ClientV2, V2ClientRequest
 from etcdkit.cli.etcdctl2.keys import clean_path

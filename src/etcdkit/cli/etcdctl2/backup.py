@@ -26,8 +26,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.folders import keeping_owner, removing_on_failure
-from etcdkit.base.go_text import quote_text, to_text
+from etcdkit.base.disk.folders import keeping_owner, removing_on_failure
+from etcdkit.base.go.text import quote_text, to_text
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.pb import etcdserver_pb2

@@ -15,8 +15,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdkit.base.go_flags import invalid_value_text, short_reason, take_flags
-from etcdkit.base.go_text import GoError
+from etcdkit.base.go.flags import invalid_value_text, short_reason, take_flags
+from etcdkit.base.go.text import GoError
 from etcdkit.cli.common.flags import STRINGS, CommandFlag, FlagError, FlagSet, FlagValue, ParsedFlags
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go.text import quote_text
 from etcdkit.base.version import VERSION
 from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag
 from etcdkit.cli.common.tree import Command

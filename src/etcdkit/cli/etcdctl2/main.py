@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 from typing import Final, Protocol, cast
 
-from etcdkit.base.urls import UrlError
+from etcdkit.base.go.urls import UrlError
 from etcdkit.base.version import VERSION
 from etcdkit.cli.common.flags import FlagError, ParsedFlags
 from etcdkit.cli.common.tree import Command

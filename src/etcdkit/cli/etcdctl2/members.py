@@ -8,8 +8,8 @@ from __future__ import annotations
 import json
 from typing import Any, Final, NamedTuple
 
-from etcdkit.base.go_text import join_escapes
-from etcdkit.base.urls import read_urls
+from etcdkit.base.go.text import join_escapes
+from etcdkit.base.go.urls import read_urls
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
 from etcdkit.cli.etcdctl2.client import JSON, ClientError, ClientV2, V2ClientRequest
 from etcdkit.cli.etcdctl2.keys import clean_path

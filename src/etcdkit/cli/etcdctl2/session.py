@@ -14,8 +14,8 @@ from collections.abc import Callable, Mapping
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.go_text import UINT64_MAX, to_text
-from etcdkit.base.urls import UrlError, parse_url
+from etcdkit.base.go.text import UINT64_MAX, to_text
+from etcdkit.base.go.urls import UrlError, parse_url
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl2.client import ClientError, ClientV2

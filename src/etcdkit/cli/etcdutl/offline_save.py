@@ -9,7 +9,7 @@ from pathlib import Path
 
 from etcdkit.admin.advice import check_nothing_missing, report_of
 from etcdkit.admin.archive.folder import append_digest
-from etcdkit.base.files import sync_name
+from etcdkit.base.disk.files import sync_name
 from etcdkit.cli.common.output import print_error
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import rescue

@@ -20,8 +20,8 @@ from weakref import WeakValueDictionary
 
 from google.protobuf.message import Message
 
+from etcdkit.base.display.reprs import describe, without_passwords
 from etcdkit.base.errors import EtcdError, LeaseNotFound
-from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.aio.auth import AsyncAuth
 from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.election import AsyncElection

@@ -8,8 +8,8 @@ from contextlib import aclosing
 # sync: from inspect import iscoroutinefunction
 from typing import Self, overload  # async only
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.aio.lease import RETRY_SECONDS
 from etcdkit.client.aio.lock import AsyncLock
 from etcdkit.client.aio.places import follow_first, read_places

@@ -17,8 +17,8 @@ from contextlib import closing
 from time import monotonic
 from typing import Final
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS, AsyncLease
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, AsyncHome

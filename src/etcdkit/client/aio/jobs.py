@@ -25,8 +25,8 @@ from random import SystemRandom
 from time import monotonic
 from typing import Final
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import TooManyOps
-from etcdkit.base.reprs import describe
 from etcdkit.client.aio.hold import AsyncHold
 from etcdkit.client.aio.pages import PAGE_KEYS, read_pages
 from etcdkit.client.aio.runtime import INTERRUPTS

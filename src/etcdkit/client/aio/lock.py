@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from typing import Self
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.client.aio.places import AsyncPlace
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncFlag, current_caller
 from etcdkit.client.aio.scope import AsyncScope

@@ -9,9 +9,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.disk.files import open_private
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError, NotLeader
-from etcdkit.base.files import open_private
-from etcdkit.base.reprs import describe
 from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.runtime import sync_file
 from etcdkit.client.aio.scope import AsyncScope

@@ -26,9 +26,9 @@ from itertools import groupby
 from time import monotonic
 from typing import Final
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
-from etcdkit.base.forks import park_if_inherited
-from etcdkit.base.reprs import describe
+from etcdkit.base.host.forks import park_if_inherited
 from etcdkit.client.aio.pages import read_prefix
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag, can_wait, resolve
 from etcdkit.client.aio.scope import AsyncScope

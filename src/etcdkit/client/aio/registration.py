@@ -7,8 +7,8 @@ from contextlib import suppress
 from functools import partial
 from weakref import WeakValueDictionary
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
-from etcdkit.base.reprs import describe
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS

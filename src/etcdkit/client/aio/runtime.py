@@ -17,8 +17,8 @@ from time import monotonic
 from typing import BinaryIO, Final, TypeAlias, TypeVar
 from weakref import WeakKeyDictionary
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.options import Options
 from etcdkit.client.rpc.aio import AsyncLogin, AsyncRpcClient

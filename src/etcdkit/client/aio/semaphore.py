@@ -6,7 +6,7 @@ import os
 import sys
 import threading
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.client.aio.places import AsyncPlace
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncFlag, current_caller
 from etcdkit.client.aio.store import AsyncStore

@@ -14,8 +14,8 @@ from contextlib import suppress
 # sync: from inspect import iscoroutinefunction
 from typing import Generic, Self
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.aio.mirror import AsyncMirror
 from etcdkit.client.aio.runtime import resolve
 from etcdkit.client.aio.store import AsyncStore

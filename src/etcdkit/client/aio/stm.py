@@ -10,8 +10,8 @@ from collections.abc import Callable
 from random import random
 from typing import Final
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import Compacted
-from etcdkit.base.reprs import describe
 from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.runtime import AsyncOutcome, Value, resolve, sleep
 from etcdkit.client.aio.store import AsyncStore

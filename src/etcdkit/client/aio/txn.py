@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.durations import Duration
 from etcdkit.client.operations import Condition, Operation, TxnResult

@@ -28,8 +28,8 @@ from weakref import WeakKeyDictionary
 
 from google.protobuf.message import Message
 
+from etcdkit.base.display.reprs import describe, without_passwords
 from etcdkit.base.errors import DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError, NoLeader, Timeout
-from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.base.version import VERSION
 from etcdkit.client.core.attempts import READ, WRITE, Attempts, reconnect_seconds
 from etcdkit.client.core.failure import MEMBER_FAULTS, Failure, classify, is_routine, with_reason

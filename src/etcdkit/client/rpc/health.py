@@ -6,8 +6,8 @@ from collections.abc import Collection, Sequence
 from time import monotonic
 from typing import Final
 
+from etcdkit.base.display.passwords import CLEAR_PASSWORD_TEXT
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
-from etcdkit.base.passwords import CLEAR_PASSWORD_TEXT
 from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.log import logger
 from etcdkit.client.rpc import errors

@@ -10,8 +10,8 @@ from functools import partial
 from time import monotonic
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.forks import in_this_process, park_if_inherited
-from etcdkit.base.timeouts import WAIT_SECONDS_MAX, system_timeout
+from etcdkit.base.host.forks import in_this_process, park_if_inherited
+from etcdkit.base.host.timeouts import WAIT_SECONDS_MAX, system_timeout
 from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.core.watch import Update
 from etcdkit.client.deadlines import seconds_until

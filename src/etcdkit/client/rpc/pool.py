@@ -9,7 +9,7 @@ from math import inf
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.forks import park_if_inherited
+from etcdkit.base.host.forks import park_if_inherited
 from etcdkit.client.rpc import errors
 from etcdkit.client.rpc.dialing import ANSWER_SECONDS, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import cast
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.client.rpc import method
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.store import Store

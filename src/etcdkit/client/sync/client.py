@@ -21,8 +21,8 @@ from weakref import WeakValueDictionary
 
 from google.protobuf.message import Message
 
+from etcdkit.base.display.reprs import describe, without_passwords
 from etcdkit.base.errors import EtcdError, LeaseNotFound
-from etcdkit.base.reprs import describe, without_passwords
 from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.keys.folders import FolderReader

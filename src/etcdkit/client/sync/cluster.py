@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.client.rpc import method
 from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Member

@@ -8,8 +8,8 @@ from contextlib import closing
 from inspect import iscoroutinefunction
 from typing import Self
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.core.failure import is_transient
 from etcdkit.client.durations import Duration, Ttl
 from etcdkit.client.errors import LeaseLost

@@ -18,8 +18,8 @@ from contextlib import closing
 from time import monotonic
 from typing import Final
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.watch import Output
 from etcdkit.client.errors import Closed, LeaseLost

@@ -26,8 +26,8 @@ from random import SystemRandom
 from time import monotonic
 from typing import Final
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import TooManyOps
-from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Operation, TxnResult, delete

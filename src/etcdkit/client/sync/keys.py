@@ -8,8 +8,8 @@ from typing import Protocol
 
 from google.protobuf.message import Message
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.keys.history import HistoryEnd, VersionReader
 from etcdkit.client.keys.reader import Item, KeyReader
 from etcdkit.client.rpc import method

@@ -8,8 +8,8 @@ from functools import partial
 from time import monotonic
 from typing import Final
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.failure import CLOSED_REASON, is_transient
 from etcdkit.client.durations import Ttl, to_ttl

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from typing import Self
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.client.deadlines import deadline_after, seconds_until, wait_seconds
 from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.operations import Condition

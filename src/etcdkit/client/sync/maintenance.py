@@ -10,9 +10,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.disk.files import open_private
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError, NotLeader
-from etcdkit.base.files import open_private
-from etcdkit.base.reprs import describe
 from etcdkit.client.core.attempts import leader_endpoints
 from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import Duration

@@ -26,9 +26,9 @@ from itertools import groupby
 from time import monotonic
 from typing import Final
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
-from etcdkit.base.forks import park_if_inherited
-from etcdkit.base.reprs import describe
+from etcdkit.base.host.forks import park_if_inherited
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until

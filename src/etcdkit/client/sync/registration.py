@@ -8,8 +8,8 @@ from contextlib import suppress
 from functools import partial
 from weakref import WeakValueDictionary
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
-from etcdkit.base.reprs import describe
 from etcdkit.client.durations import Duration, Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.method import USE_DEFAULT

@@ -18,8 +18,8 @@ from time import monotonic
 from typing import Annotated, BinaryIO, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.forks import in_this_process, park_if_inherited
-from etcdkit.base.timeouts import WAIT_SECONDS_MAX
+from etcdkit.base.host.forks import in_this_process, park_if_inherited
+from etcdkit.base.host.timeouts import WAIT_SECONDS_MAX
 from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.sync.connections import Connections as Connections
 

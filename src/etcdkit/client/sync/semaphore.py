@@ -7,7 +7,7 @@ import os
 import sys
 import threading
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.client.deadlines import wait_seconds
 from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.operations import Condition

@@ -14,8 +14,8 @@ from contextlib import suppress
 from inspect import iscoroutinefunction
 from typing import Generic, Self
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.durations import Duration
 from etcdkit.client.errors import InvalidSettings
 from etcdkit.client.log import settings_logger

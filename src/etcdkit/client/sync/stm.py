@@ -11,8 +11,8 @@ from collections.abc import Callable
 from random import random
 from typing import Final
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import Compacted
-from etcdkit.base.reprs import describe
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.durations import Duration, to_timeout
 from etcdkit.client.errors import Conflict, LeaseLost

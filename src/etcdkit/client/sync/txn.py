@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.client.durations import Duration
 from etcdkit.client.operations import Condition, Operation, TxnResult
 from etcdkit.client.rpc import method

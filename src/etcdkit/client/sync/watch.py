@@ -11,8 +11,8 @@ from collections import deque
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager
 
+from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.reprs import describe
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until

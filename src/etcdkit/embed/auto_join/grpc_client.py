@@ -8,8 +8,8 @@ from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 from etcdkit.base.errors import AuthError, AuthFailed, EtcdError, UserEmpty, UserNotFound
+from etcdkit.base.go.urls import parse_url
 from etcdkit.base.password_file import read_password  # the chart imports it from here, where all images have it
-from etcdkit.base.urls import parse_url
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.settings.config import Config
 from etcdkit.pb import rpc_pb2

@@ -18,8 +18,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Protocol
 
-from etcdkit.base import system
-from etcdkit.base.files import sync_directory
+from etcdkit.base.disk.files import sync_directory
+from etcdkit.base.host import system
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
 

@@ -16,8 +16,8 @@ from __future__ import annotations
 
 import logging
 
+from etcdkit.base.go.urls import parse_url
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import parse_url
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster

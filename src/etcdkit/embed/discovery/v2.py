@@ -19,10 +19,10 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import SplitResult, quote, urlencode, urljoin, urlsplit
 
+from etcdkit.base.display.passwords import hide_url_password
+from etcdkit.base.go.urls import SOCKET_SCHEMES, UrlError, parse_url
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.passwords import hide_url_password
-from etcdkit.base.urls import SOCKET_SCHEMES, UrlError, parse_url
 from etcdkit.embed.discovery.attempts import BAD_ENDPOINT, BAD_SIZE, DUPLICATE_ID, FULL, SIZE_MAX, Backoff, Refused
 from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, fetch, split_url
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings

@@ -9,7 +9,7 @@ from typing import Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import run_on_thread
+from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.self_repair.files import CORRUPT_NAME, delete_old_store
 from etcdkit.embed.self_repair.survey import RepairSurvey

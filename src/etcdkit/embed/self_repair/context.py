@@ -7,8 +7,8 @@ import shlex
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
+from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.base.standby import STANDBY_NAME
-from etcdkit.base.start_progress import StartProgress
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.settings.config import Config

@@ -21,9 +21,9 @@ from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
 from etcdkit.api.ops.responses import error_response
+from etcdkit.base.go.urls import parse_url
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import parse_url
 from etcdkit.embed.auto_join.survey import ASK_SECONDS_MAX
 from etcdkit.embed.self_repair.survey import STATUS_PATH
 from etcdkit.pb.raft_values import Message

@@ -13,7 +13,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.files import sync_directory, write_atomically
+from etcdkit.base.disk.files import sync_directory, write_atomically
 from etcdkit.embed.self_repair.rules import record_snapshot
 from etcdkit.pb.raft_values import Snapshot
 from etcdkit.server.datadir import old_layout

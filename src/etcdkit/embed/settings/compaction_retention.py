@@ -11,8 +11,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from etcdkit.base.duration import parse_nanoseconds
-from etcdkit.base.go_text import GoError, read_integer
+from etcdkit.base.go.duration import parse_nanoseconds
+from etcdkit.base.go.text import GoError, read_integer
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 

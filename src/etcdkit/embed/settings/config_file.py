@@ -23,7 +23,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go.text import quote_text
 from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.embed.settings.errors import ConfigError
 from etcdkit.embed.settings.file_keys import (

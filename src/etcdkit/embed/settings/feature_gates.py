@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from etcdkit.base.go_text import FALSE_TEXTS, TRUE_TEXTS, quote_text
+from etcdkit.base.go.text import FALSE_TEXTS, TRUE_TEXTS, quote_text
 
 ALPHA: Final = "ALPHA"
 BETA: Final = "BETA"

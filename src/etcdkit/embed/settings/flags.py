@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
-from etcdkit.base.duration import parse_nanoseconds
-from etcdkit.base.go_flags import UndefinedFlag, invalid_value_text, short_reason, take_flags
-from etcdkit.base.go_text import SPACES, GoError, parse_bool, parse_int, parse_uint, quote_text
-from etcdkit.base.urls import UrlError, parse_urls
+from etcdkit.base.go.duration import parse_nanoseconds
+from etcdkit.base.go.flags import UndefinedFlag, invalid_value_text, short_reason, take_flags
+from etcdkit.base.go.text import SPACES, GoError, parse_bool, parse_int, parse_uint, quote_text
+from etcdkit.base.go.urls import UrlError, parse_urls
 from etcdkit.embed.settings.feature_gates import GATES, STAGE_GATES, format_gates, parse_gates
 from etcdkit.embed.settings.flag_table import BY_NAME, ServerFlag
 

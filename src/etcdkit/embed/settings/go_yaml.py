@@ -21,7 +21,7 @@ from typing import Any, Final
 
 import yaml
 
-from etcdkit.base.go_text import read_integer
+from etcdkit.base.go.text import read_integer
 
 # libyaml's loader is faster, and its error texts are those of etcd; all common builds of PyYAML include it.
 _Base: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)

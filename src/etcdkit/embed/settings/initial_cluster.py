@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from etcdkit.base.go_text import SPACES
-from etcdkit.base.urls import UrlError, parse_urls
+from etcdkit.base.go.text import SPACES
+from etcdkit.base.go.urls import UrlError, parse_urls
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.bootstrap.url_match import find_difference, has_host_name

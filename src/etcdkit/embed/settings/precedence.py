@@ -15,7 +15,7 @@ from __future__ import annotations
 import dataclasses
 from typing import Any, Final
 
-from etcdkit.base.urls import Url, parse_url
+from etcdkit.base.go.urls import Url, parse_url
 from etcdkit.embed.settings.config import (
     CLIENT_URL_DEFAULT,
     INITIAL_CLUSTER_DEFAULT,

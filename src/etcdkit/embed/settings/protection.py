@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from etcdkit.base.urls import is_local, parse_url
+from etcdkit.base.go.urls import is_local, parse_url
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import ConfigError, StartError
 from etcdkit.embed.settings.flag_table import BY_NAME, FILE_ONLY

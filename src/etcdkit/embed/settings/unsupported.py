@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.urls import parse_url
+from etcdkit.base.go.urls import parse_url
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import NotSupportedYet
 from etcdkit.embed.settings.flag_table import REFUSED, ServerFlag, setting_flags

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.duration import format_duration
+from etcdkit.base.go.duration import format_duration
+from etcdkit.base.go.urls import UrlError, check_bind_urls, check_host_urls, parse_url
+from etcdkit.base.host.memory_limit import BUDGET_BYTES_MIN
 from etcdkit.base.log import silent_logger
-from etcdkit.base.memory_limit import BUDGET_BYTES_MIN
-from etcdkit.base.urls import UrlError, check_bind_urls, check_host_urls, parse_url
 from etcdkit.embed.settings.compaction_retention import MODES, read_compaction_retention
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, StartError

@@ -12,9 +12,9 @@ import logging
 from collections.abc import Mapping
 from typing import Final
 
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.display.passwords import hide_password
+from etcdkit.base.go.text import quote_text
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.passwords import hide_password
 from etcdkit.embed.settings.errors import ConfigError, ShadowedVariable
 from etcdkit.embed.settings.flag_table import BY_NAME
 from etcdkit.embed.settings.flags import ParsedServerFlags, choices_text

@@ -11,7 +11,7 @@ import logging
 from typing import Final
 
 from etcdkit.base.log import Duration, log_info, log_warn
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, probe
 from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 from etcdkit.proxy.gateway.tunnel import TunnelEnd

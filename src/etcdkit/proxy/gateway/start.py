@@ -13,8 +13,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from etcdkit.base.go.urls import UrlError, parse_url, split_host_port
 from etcdkit.base.log import log_info
-from etcdkit.base.urls import UrlError, parse_url, split_host_port
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.dialing import CertificateCheck

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 
 from etcdkit.base.errors import Canceled, EtcdError
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.proxy.grpc.members import MemberChannels, metadata_of
 from etcdkit.proxy.grpc.response_room import ResponseRoom
 from etcdkit.transport.grpc.call import Call

@@ -12,7 +12,7 @@ import asyncio
 from collections import defaultdict
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.client.core.failure import classify
 from etcdkit.client.rpc.method import LEASE_KEEP_ALIVE_PATH
 from etcdkit.pb import rpc_pb2 as rpc

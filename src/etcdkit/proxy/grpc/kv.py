@@ -7,7 +7,7 @@ from typing import Final, TypeVar
 from google.protobuf.message import DecodeError, Message
 
 from etcdkit.base.errors import INTERNAL, EtcdError
-from etcdkit.base.tasks import run_in_turns
+from etcdkit.base.loop.tasks import run_in_turns
 from etcdkit.client.rpc.request import ZERO_BYTE, is_read_only
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.forwarding import Forwarding

@@ -19,10 +19,10 @@ from random import random
 from time import monotonic
 from typing import Final
 
-from etcdkit.base import system
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, UNAVAILABLE, EtcdError
+from etcdkit.base.host import system
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.client.core.attempts import READ, WRITE, Attempts, reconnect_seconds
 from etcdkit.client.rpc.aio_pool import AsyncConnection
 from etcdkit.client.rpc.dialing import Dialing

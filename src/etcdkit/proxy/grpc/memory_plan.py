@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.base.memory_plan import FIXED_BYTES, MemoryPlan
+from etcdkit.base.host.memory_plan import FIXED_BYTES, MemoryPlan
 
 
 class ProxyPlan(MemoryPlan):

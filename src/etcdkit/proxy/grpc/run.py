@@ -12,10 +12,10 @@ from starlette.routing import BaseRoute
 
 from etcdkit.api.ops.web_guard import NoWebPages
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.go.urls import UrlError, parse_url, split_host_port
+from etcdkit.base.host.memory_limit import default_budget_bytes, find_memory_limit
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
-from etcdkit.base.tasks import TaskOwner
-from etcdkit.base.urls import UrlError, parse_url, split_host_port
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.errors import StartError

@@ -13,7 +13,7 @@ import logging
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcdkit.base.pem import normalize_pem
+from etcdkit.base.certificates.pem import normalize_pem
 from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.transport.tls import Credentials, TlsFilesError, TlsSettings

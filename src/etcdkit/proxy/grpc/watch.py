@@ -24,7 +24,7 @@ import asyncio
 from typing import Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError, NoLeader
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.client.rpc.method import KV_RANGE
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.kv import parse

@@ -15,8 +15,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base import system
-from etcdkit.base.files import open_private
+from etcdkit.base.disk.files import open_private
+from etcdkit.base.host import system
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.bootstrap.version_check import Ask

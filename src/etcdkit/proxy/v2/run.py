@@ -8,8 +8,8 @@ import random
 from collections.abc import Callable
 from typing import Final
 
+from etcdkit.base.go.urls import parse_url
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import parse_url
 from etcdkit.embed.discovery.discovery import find_discovered_cluster
 from etcdkit.embed.discovery.dns import find_cluster_in_dns
 from etcdkit.embed.settings.config import Config

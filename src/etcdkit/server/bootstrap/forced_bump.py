@@ -11,7 +11,7 @@ does no harm, because no client has been served.
 
 from __future__ import annotations
 
-from etcdkit.base.files import write_atomically
+from etcdkit.base.disk.files import write_atomically
 from etcdkit.base.log import log_info
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
 from etcdkit.server.bootstrap.recover import Recovered

@@ -9,7 +9,7 @@ import json
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 
-from etcdkit.base.files import write_atomically
+from etcdkit.base.disk.files import write_atomically
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.state.members import Member

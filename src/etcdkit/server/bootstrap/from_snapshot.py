@@ -28,8 +28,8 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.file_digest import has_digest, read_digests
-from etcdkit.base.folders import keeping_owner, removing_on_failure
+from etcdkit.base.disk.file_digest import has_digest, read_digests
+from etcdkit.base.disk.folders import keeping_owner, removing_on_failure
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb import etcdserver_pb2

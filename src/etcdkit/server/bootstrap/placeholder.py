@@ -12,7 +12,7 @@ import shutil
 from contextlib import closing
 from typing import Final
 
-from etcdkit.base.files import sync_directory
+from etcdkit.base.disk.files import sync_directory
 from etcdkit.pb.raft_pb2 import ConfChange
 from etcdkit.server.bootstrap.from_snapshot import write_database, write_log, write_snap
 from etcdkit.server.bootstrap.new_cluster import NewCluster, is_placeholder

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import urlsplit
 
-from etcdkit.base.urls import is_address, join_host_port
+from etcdkit.base.go.urls import is_address, join_host_port
 from etcdkit.transport.host_names import resolve
 
 # Upstream's timeout for resolving names.

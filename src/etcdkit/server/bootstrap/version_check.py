@@ -18,7 +18,7 @@ from collections.abc import Sequence
 from typing import Final, Protocol
 
 from etcdkit.base.behavior import AUTO, BEHAVIORS, Behavior
-from etcdkit.base.go_text import FALSE_TEXTS, TRUE_TEXTS
+from etcdkit.base.go.text import FALSE_TEXTS, TRUE_TEXTS
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.state.members import Member

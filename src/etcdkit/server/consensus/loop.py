@@ -26,11 +26,11 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.base.allowance import APPLY_SHARE_SECONDS, SHARE_SECONDS, TurnAllowance, get_allowance
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.base.invariant import InvariantError
-from etcdkit.base.isolation import report_failure
 from etcdkit.base.log import silent_logger
+from etcdkit.base.loop.allowance import APPLY_SHARE_SECONDS, SHARE_SECONDS, TurnAllowance, get_allowance
+from etcdkit.base.loop.isolation import report_failure
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_APP_RESP, MSG_HEARTBEAT_RESP, MSG_PROP, MSG_SNAP
 from etcdkit.raft.errors import ProposalDropped, RaftError

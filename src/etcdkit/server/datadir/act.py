@@ -11,10 +11,10 @@ from contextlib import closing, suppress
 
 import lmdb
 
-from etcdkit.base.files import write_atomically
+from etcdkit.base.disk.files import write_atomically
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.start_progress import StartProgress
+from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.inspect import find_store_file

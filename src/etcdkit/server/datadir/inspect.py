@@ -13,7 +13,7 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from etcdkit.base.invariant import InUse, LogRefused, StorageError, TooNew
-from etcdkit.base.start_progress import StartProgress
+from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir import old_layout

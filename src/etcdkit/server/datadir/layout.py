@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from etcdkit.base import system
-from etcdkit.base.files import sync_name
+from etcdkit.base.disk.files import sync_name
+from etcdkit.base.host import system
 from etcdkit.base.invariant import InUse, StorageError
 from etcdkit.server.datadir.record import RecordFile
 from etcdkit.storage.backend.store_version import STORE_FILE

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
-from etcdkit.base.folders import inheriting_owner, keeping_owner
+from etcdkit.base.disk.folders import inheriting_owner, keeping_owner
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.decide import decide, decide_by_files

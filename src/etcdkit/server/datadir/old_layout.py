@@ -20,7 +20,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.files import sync_directory
+from etcdkit.base.disk.files import sync_directory
 from etcdkit.base.invariant import TooNew
 from etcdkit.server.datadir.facts import DatabaseFacts, State
 from etcdkit.server.datadir.layout import DataDir

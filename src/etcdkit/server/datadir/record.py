@@ -17,7 +17,7 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base.files import sync_directory, write_atomically
+from etcdkit.base.disk.files import sync_directory, write_atomically
 from etcdkit.base.invariant import StorageError
 from etcdkit.state.members.roster import Roster
 from etcdkit.storage.wal.files import storage_errors

@@ -21,7 +21,7 @@ from contextlib import suppress
 from itertools import islice
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb.rpc_pb2 import LeaseCheckpoint, LeaseCheckpointRequest
 from etcdkit.state.lease.lessor import CHECKPOINTS_PER_BATCH_MAX, Lessor, NotPrimary
 

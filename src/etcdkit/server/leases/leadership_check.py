@@ -31,7 +31,7 @@ import math
 from collections.abc import Awaitable, Callable
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.server.consensus.raft_status import RaftStatus
 
 

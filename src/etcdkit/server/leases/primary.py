@@ -18,7 +18,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from etcdkit.base.errors import LeaseNotFound
-from etcdkit.base.isolation import isolated
+from etcdkit.base.loop.isolation import isolated
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.batch_format import NOT_RENEWED

@@ -18,7 +18,7 @@ from functools import partial
 from typing import Final, NamedTuple, TypeVar
 
 from etcdkit.base.errors import EtcdError, LeaderChanged
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.leases.batch_format import BATCH_LEASES_MAX, NOT_RENEWED
 from etcdkit.server.leases.forwarding import BatchesUnknown, LeaderIsHere, LeaseForwarding

@@ -18,8 +18,8 @@ from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.base.errors import EtcdError, Stopped
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.base.request_ids import RequestIdGenerator
-from etcdkit.base.tasks import TaskOwner
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.environment import Environment

@@ -22,7 +22,7 @@ from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Message
 from etcdkit.server.consensus.loop import RaftLoop

@@ -29,7 +29,7 @@ from typing import Final, Protocol
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.raft.progress import REPLICATE
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode

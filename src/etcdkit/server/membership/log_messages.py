@@ -6,8 +6,8 @@ import logging
 
 from etcdkit.base.behavior import Behavior
 from etcdkit.base.ids import format_id
-from etcdkit.base.isolation import isolated
 from etcdkit.base.log import log_error, log_info, log_warn
+from etcdkit.base.loop.isolation import isolated
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.state.members import MembershipChange
 from etcdkit.state.members.change import ADDED, PROMOTED, REMOVED, UPDATED

@@ -35,10 +35,10 @@ from etcdkit.base.errors import (
     PermissionDenied,
     Timeout,
 )
+from etcdkit.base.host.timeouts import WAIT_SECONDS_MAX
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
-from etcdkit.base.patience import wait_patiently
-from etcdkit.base.timeouts import WAIT_SECONDS_MAX
+from etcdkit.base.loop.patience import wait_patiently
 from etcdkit.server.membership.leader_view import LeaderView, PeerFetch
 from etcdkit.server.membership.url_race import UrlRace
 from etcdkit.state.members import Member

@@ -15,7 +15,7 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.server.membership.leader_view import PeerFetch
 from etcdkit.server.membership.newer_members import ASK_SECONDS_MAX, V2Unsupported
 from etcdkit.server.membership.peer_requests import ANSWER_BYTES_MAX

@@ -13,7 +13,7 @@ import resource
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.base.ids import format_id
 from etcdkit.base.version import RELEASE
 from etcdkit.server.metrics import readers

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
-from etcdkit.base import system
-from etcdkit.base.disk_space import UNKNOWN_BYTES, free_bytes, reserve_for
+from etcdkit.base.disk.space import UNKNOWN_BYTES, free_bytes, reserve_for
 from etcdkit.base.errors import CODE_NAMES
+from etcdkit.base.host import system
 from etcdkit.base.ids import format_id
 from etcdkit.pb.rpc_table import BIDI_STREAM, RPC_BY_PATH, SERVER_STREAM
 from etcdkit.server.metrics.histogram import Histogram, observe_child

@@ -20,9 +20,9 @@ from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
 
-from etcdkit.base import system
 from etcdkit.base.behavior import Behavior
-from etcdkit.base.folders import keeping_owner, removing_on_failure
+from etcdkit.base.disk.folders import keeping_owner, removing_on_failure
+from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.bootstrap.hard_state import complete_hard_state
 from etcdkit.server.datadir.facts import Facts

@@ -12,7 +12,7 @@ from typing import Any, Final, Protocol
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import UNAVAILABLE, Canceled, RequestTooManyRequests
-from etcdkit.base.memory_plan import WAITING_LOGIN_BYTES
+from etcdkit.base.host.memory_plan import WAITING_LOGIN_BYTES
 from etcdkit.transport.flow.reserve import Reserve
 
 # Many more than there are threads, because equal logins can share only a computation that is started.

@@ -13,11 +13,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from etcdkit.base.allowance import get_allowance
 from etcdkit.base.errors import Canceled, EtcdError, InvalidAuthToken, Stopped, Timeout, unexpected
-from etcdkit.base.isolation import report_failure
+from etcdkit.base.loop.allowance import get_allowance
+from etcdkit.base.loop.isolation import report_failure
+from etcdkit.base.loop.tracebacks import without_frames
 from etcdkit.base.request_ids import RequestIdGenerator
-from etcdkit.base.tracebacks import without_frames
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.metrics.histogram import observe_child

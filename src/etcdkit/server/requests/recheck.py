@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from etcdkit.base.errors import EtcdError, unexpected
-from etcdkit.base.isolation import report_failure
-from etcdkit.base.tracebacks import without_frames
+from etcdkit.base.loop.isolation import report_failure
+from etcdkit.base.loop.tracebacks import without_frames
 
 # Raises EtcdError unless the request's client still has its permission.
 Recheck = Callable[[], None]

@@ -21,8 +21,8 @@ from functools import partial
 from typing import Any, Final
 
 from etcdkit.base.errors import EtcdError, InvalidAuthToken, NoSpace, RequestTooLarge, RequestTooManyRequests, Stopped
+from etcdkit.base.loop.tracebacks import without_frames
 from etcdkit.base.request_ids import RequestIdGenerator
-from etcdkit.base.tracebacks import without_frames
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.consensus.loop import RaftLoop

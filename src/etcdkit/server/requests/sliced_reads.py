@@ -18,7 +18,7 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, Canceled, EtcdError
-from etcdkit.base.tracebacks import without_frames
+from etcdkit.base.loop.tracebacks import without_frames
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer, Steps
 from etcdkit.state.mvcc.counters import Counters

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from etcdkit.base.isolation import isolated
+from etcdkit.base.loop.isolation import isolated
 from etcdkit.base.varint import decode_varint
 from etcdkit.pb.rpc_pb2 import TxnResponse
 from etcdkit.server.requests.apply_times import ApplyTimes, answer_size

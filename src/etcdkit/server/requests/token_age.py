@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.auth.tokens import SimpleTokens
 

@@ -23,8 +23,8 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import NoSpace, RequestTooLarge, Stopped
-from etcdkit.base.isolation import report_failure
 from etcdkit.base.log import log_warn
+from etcdkit.base.loop.isolation import report_failure
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.newer_members import ASK_POLL_SECONDS, ASK_SECONDS_MAX, NewerMembers, V2Unsupported
 from etcdkit.server.membership.v2_agreement import V2Agreement

@@ -6,8 +6,8 @@ import hashlib
 from collections.abc import AsyncGenerator
 from typing import Final
 
-from etcdkit.base.file_digest import DIGEST_BYTES
-from etcdkit.base.tasks import wait_for_turn
+from etcdkit.base.disk.file_digest import DIGEST_BYTES
+from etcdkit.base.loop.tasks import wait_for_turn
 from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.state.v2store import Moment, V2Store
 from etcdkit.state.v2store.user_content import begin_backup

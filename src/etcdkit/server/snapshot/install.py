@@ -24,10 +24,10 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.disk_space import is_no_space
+from etcdkit.base.disk.space import is_no_space
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import run_in_turns
+from etcdkit.base.loop.tasks import run_in_turns
 from etcdkit.pb.raft_values import HardState, Snapshot
 from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.consensus.effects import Write

@@ -24,7 +24,7 @@ from typing import Final, NamedTuple, Protocol
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import wait_for_turn
+from etcdkit.base.loop.tasks import wait_for_turn
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.replay import LogReplay

@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.bootstrap.recover import Recovered

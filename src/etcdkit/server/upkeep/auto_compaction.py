@@ -6,7 +6,7 @@ import logging
 
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.requests.service import Service
 from etcdkit.server.upkeep.compaction_policy import Compactor

@@ -13,10 +13,10 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.base.allowance import get_allowance
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import Duration, log_info, log_warn
-from etcdkit.base.tasks import TaskOwner, run_in_turns
+from etcdkit.base.loop.allowance import get_allowance
+from etcdkit.base.loop.tasks import TaskOwner, run_in_turns
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.upkeep.schedule import TaskSchedule

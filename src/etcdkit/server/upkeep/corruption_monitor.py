@@ -15,7 +15,7 @@ from collections.abc import Callable
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import Duration, log_info, log_warn
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.server.upkeep.corruption_check import CorruptionChecks
 
 

@@ -15,7 +15,7 @@ from contextlib import aclosing, asynccontextmanager, closing
 
 from etcdkit.base.errors import ABORTED, Corrupt, EtcdError, NoLeader
 from etcdkit.base.log import Duration, log_info, log_warn
-from etcdkit.base.tasks import run_in_turns, wait_for_turn
+from etcdkit.base.loop.tasks import run_in_turns, wait_for_turn
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.metrics.source import MetricsSource

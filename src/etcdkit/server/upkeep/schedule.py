@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, nullcontext
 from typing import Final
 
-from etcdkit.base.memory_plan import CHILD_BYTES
+from etcdkit.base.host.memory_plan import CHILD_BYTES
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, EXCLUSIVE, MAP_READERS, Task
 from etcdkit.transport.flow.reserve import Reserve

@@ -11,7 +11,7 @@ from typing import Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import TaskOwner, wait_for_turn
+from etcdkit.base.loop.tasks import TaskOwner, wait_for_turn
 from etcdkit.server.environment import Environment
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.storage.backend.bucket_store import ServerBackend

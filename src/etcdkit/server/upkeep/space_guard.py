@@ -16,7 +16,7 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.requests.quota import Quota

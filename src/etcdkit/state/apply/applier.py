@@ -28,7 +28,7 @@ from typing import Any
 
 from etcdkit.base.errors import Corrupt, EtcdError, NoSpace
 from etcdkit.base.invariant import InvariantError
-from etcdkit.base.tracebacks import without_frames
+from etcdkit.base.loop.tracebacks import without_frames
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, Entry, Snapshot
 from etcdkit.state.alarm import CORRUPT, NOSPACE, AlarmStore

@@ -9,7 +9,7 @@ import json
 from typing import Final
 
 from etcdkit.base.invariant import InvariantError
-from etcdkit.base.tracebacks import without_frames
+from etcdkit.base.loop.tracebacks import without_frames
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.v2store import V2Error, V2Event, V2Store

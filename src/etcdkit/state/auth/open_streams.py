@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
-from etcdkit.base.isolation import isolated, report_failure
+from etcdkit.base.loop.isolation import isolated, report_failure
 
 # Raises EtcdError unless the stream still has its permission.
 Check = Callable[[], None]

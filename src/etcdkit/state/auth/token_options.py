@@ -15,10 +15,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base.duration import parse_nanoseconds
-from etcdkit.base.go_text import GoError
+from etcdkit.base.certificates.pem import normalize_pem
+from etcdkit.base.go.duration import parse_nanoseconds
+from etcdkit.base.go.text import GoError
 from etcdkit.base.log import log_error, log_warn
-from etcdkit.base.pem import normalize_pem
 from etcdkit.state.auth.tokens import NoTokens, SimpleTokens, Tokens
 
 JWT_TTL_SECONDS_DEFAULT: Final = 300.0

@@ -22,7 +22,7 @@ from operator import attrgetter
 from typing import Final, Protocol
 
 from etcdkit.base.errors import EtcdError, LeaseExist, LeaseNotFound, LeaseTTLTooLarge
-from etcdkit.base.isolation import report_failure
+from etcdkit.base.loop.isolation import report_failure
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.lease.expiry import ExpiryQueue, spread_deadlines
 from etcdkit.state.lease.lease import NEVER, Lease, attach_all, decode_lease, encode_lease_key

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from etcdkit.base.go_text import join_escapes
+from etcdkit.base.go.text import join_escapes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -15,8 +15,8 @@ import json
 import re
 from typing import Any, Final, NamedTuple
 
+from etcdkit.base.host.large_stack import run_with_large_stack
 from etcdkit.base.invariant import StorageError
-from etcdkit.base.large_stack import run_with_large_stack
 from etcdkit.state.v2store.event import EventHistory, NodeView, V2Event
 from etcdkit.state.v2store.node import Node
 from etcdkit.state.v2store.stats import STATS_JSON_NAMES, StoreStats

@@ -30,7 +30,7 @@ from itertools import islice
 from typing import Final
 
 from etcdkit.base.errors import Compacted
-from etcdkit.base.memory_limit import UNLIMITED_BYTES
+from etcdkit.base.host.memory_limit import UNLIMITED_BYTES
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import Backlog
 from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision

@@ -14,8 +14,8 @@ import time
 from collections import deque
 from typing import Final
 
+from etcdkit.base.host.memory_plan import WRITE_BUFFER_BYTES_MAX
 from etcdkit.base.invariant import InvariantError
-from etcdkit.base.memory_plan import WRITE_BUFFER_BYTES_MAX
 from etcdkit.storage.backend.commit import Commit
 from etcdkit.storage.backend.jobs.journal import Journal
 from etcdkit.storage.backend.jobs.runner import Job, Jobs

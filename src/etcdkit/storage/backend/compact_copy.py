@@ -17,7 +17,7 @@ from typing import Final
 
 import lmdb
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.pages.page_file import BRANCH, HEADER_BYTES, LEAF, OVERFLOW
 from etcdkit.storage.backend.reader import BackendReader

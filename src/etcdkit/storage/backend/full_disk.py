@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdkit.base.disk_space import NO_SPACE_TEXT, is_full
+from etcdkit.base.disk.space import NO_SPACE_TEXT, is_full
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.map_size import NO_ADDRESSES_HINT
 

@@ -24,8 +24,8 @@ from typing import Any, Final
 
 from sortedcontainers import SortedDict
 
-from etcdkit.base import system
-from etcdkit.base.memory_limit import find_page_cache_bytes
+from etcdkit.base.host import system
+from etcdkit.base.host.memory_limit import find_page_cache_bytes
 from etcdkit.storage.backend.pages.page_file import PageFile
 from etcdkit.storage.backend.pages.tree import Tree
 from etcdkit.storage.schema import buckets

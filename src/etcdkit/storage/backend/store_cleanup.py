@@ -6,7 +6,7 @@ import os
 import threading
 from contextlib import suppress
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.wal.files import free_in_steps
 

@@ -22,8 +22,8 @@ from typing import Any, Final
 
 import lmdb
 
-from etcdkit.base import system
-from etcdkit.base.files import sync_directory
+from etcdkit.base.disk.files import sync_directory
+from etcdkit.base.host import system
 from etcdkit.base.invariant import InUse, StorageError, TooNew
 from etcdkit.storage.backend.bolt_cover import maybe_write_cover
 from etcdkit.storage.backend.checksums.blocks import DATABASE, ID_KEY, SCHEMA_KEY, decode_schema, items_of_empty_store

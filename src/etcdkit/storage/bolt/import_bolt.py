@@ -16,7 +16,7 @@ from typing import Any
 
 import lmdb
 
-from etcdkit.base.file_digest import has_digest, matches_digest
+from etcdkit.base.disk.file_digest import has_digest, matches_digest
 from etcdkit.base.invariant import StorageError, TooNew
 from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.full_disk import explain_failure

@@ -15,8 +15,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final, Protocol
 
-from etcdkit.base import system
-from etcdkit.base.files import open_private, sync_directory
+from etcdkit.base.disk.files import open_private, sync_directory
+from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import BoltReader, Item
 from etcdkit.storage.bolt.writer import BoltWriter

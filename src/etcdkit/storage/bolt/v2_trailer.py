@@ -16,7 +16,7 @@ import struct
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.file_digest import DIGEST_BYTES, has_digest
+from etcdkit.base.disk.file_digest import DIGEST_BYTES, has_digest
 from etcdkit.storage.bolt.pages import PAGE_BYTES_DEFAULT, BoltError
 
 _MARK: Final = b"etcdkit: the v2 store.\0\1"

@@ -14,8 +14,8 @@ import os
 from contextlib import ExitStack, suppress
 from typing import Final
 
-from etcdkit.base import system
-from etcdkit.base.files import sync_name
+from etcdkit.base.disk.files import sync_name
+from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.file_system import lock_error
 from etcdkit.storage.wal import files

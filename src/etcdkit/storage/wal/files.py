@@ -15,8 +15,8 @@ import fcntl
 import os
 from collections.abc import Callable, Iterable, Iterator
 
-from etcdkit.base import files as base_files
-from etcdkit.base import system
+from etcdkit.base.disk import files as base_files
+from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
 
 FILE_MODE = 0o600

@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
-from etcdkit.base import system
-from etcdkit.base.disk_space import check_room, reserve_for
+from etcdkit.base.disk.space import check_room, reserve_for
+from etcdkit.base.host import system
 from etcdkit.base.invariant import LogRefused, StorageError, TooNew
 from etcdkit.storage.wal import files
 from etcdkit.storage.wal.file_bytes import FileBytes, Readable, read_pieces

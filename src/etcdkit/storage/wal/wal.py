@@ -28,8 +28,8 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.base import system
-from etcdkit.base.disk_space import RESERVE_BYTES_MIN, free_bytes, is_no_space
+from etcdkit.base.disk.space import RESERVE_BYTES_MIN, free_bytes, is_no_space
+from etcdkit.base.host import system
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.storage.wal import files, reader

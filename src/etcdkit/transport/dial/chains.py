@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from etcdkit.base.x509 import ADDRESS, EMAIL, URI, GeneralName, X509Fields, read_certificates
+from etcdkit.base.certificates.x509 import ADDRESS, EMAIL, URI, GeneralName, X509Fields, read_certificates
 
 WRONG_PURPOSE: Final = 26  # OpenSSL's code for a key usage that does not fit.
 _URI_HOST: Final = re.compile(rb"[^:/?#]+://(?:[^/?#]*@)?([\w.-]+)(?::\d*)?(?:[/?#]|\Z)")

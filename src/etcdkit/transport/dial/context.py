@@ -15,9 +15,9 @@ import ssl
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
-from etcdkit.base.forks import fork_lock
-from etcdkit.base.pem import PemFile, read_blocks
-from etcdkit.base.x509 import X509Fields, find_namesakes
+from etcdkit.base.certificates.pem import PemFile, read_blocks
+from etcdkit.base.certificates.x509 import X509Fields, find_namesakes
+from etcdkit.base.host.forks import fork_lock
 from etcdkit.transport.dial.names import Certificate
 from etcdkit.transport.dial.standard_context import StandardContext
 

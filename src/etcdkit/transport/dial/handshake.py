@@ -16,8 +16,8 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import partial
 
-from etcdkit.base.forks import fork_lock, keep_private
-from etcdkit.base.x509 import SERVER_AUTH
+from etcdkit.base.certificates.x509 import SERVER_AUTH
+from etcdkit.base.host.forks import fork_lock, keep_private
 from etcdkit.transport.dial.chains import check_chain, read_chains, verify_error
 from etcdkit.transport.dial.context import WRONG_ISSUER, WRONG_NAME, ClientContext, contexts_to_try
 from etcdkit.transport.dial.names import is_name_valid, mismatch_text

@@ -21,7 +21,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final, NamedTuple
 
-from etcdkit.base.pem import PEM_BYTES_MAX, PemFile, read_blocks, read_pem
+from etcdkit.base.certificates.pem import PEM_BYTES_MAX, PemFile, read_blocks, read_pem
 from etcdkit.transport.dial.context import set_successor
 from etcdkit.transport.dial.from_files import FromFiles, TlsFilesError
 from etcdkit.transport.dial.reasons import handshake_reason

@@ -12,7 +12,7 @@
 A call waits only for a pool below those that it holds, so the pools cannot deadlock. And a flood of one kind does not
 stop the others. Raft, peer traffic and the member's own proposals have no account, and never wait.
 
-The pools that slow clients can fill borrow from the reserve. The sizes come from base/memory_plan.py.
+The pools that slow clients can fill borrow from the reserve. The sizes come from base/host/memory_plan.py.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.transport.flow.pool import Account, CallSoon, Pool
 from etcdkit.transport.flow.reserve import Reserve
 from etcdkit.transport.flow.sizes import RESPONSE_BYTES_MAX

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.memory_plan import CHILD_BYTES, STANDBY_BYTES, MemoryPlan
+from etcdkit.base.host.memory_plan import CHILD_BYTES, STANDBY_BYTES, MemoryPlan
 
 if TYPE_CHECKING:
     from etcdkit.transport.flow.pool import Pool

@@ -15,7 +15,7 @@ Rules
   * A call's deadline also limits connecting and sending. If it passes while sending, the connection is closed.
   * The addresses of a name are tried side by side (`race`).
   * With `keepalive`, a call that waits pings the server, and a server that does not answer counts as lost.
-  * A connection belongs to the process that made it. For a forked child it is lost (`base.forks`).
+  * A connection belongs to the process that made it. For a forked child it is lost (`base.host.forks`).
   * Must not import asyncio, uvloop or anything that does.
 """
 
@@ -33,10 +33,10 @@ from os import getpid
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
-from etcdkit.base import system
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
-from etcdkit.base.forks import fork_lock, keep_private, park_if_inherited
-from etcdkit.base.timeouts import WAIT_SECONDS_MAX, system_timeout
+from etcdkit.base.host import system
+from etcdkit.base.host.forks import fork_lock, keep_private, park_if_inherited
+from etcdkit.base.host.timeouts import WAIT_SECONDS_MAX, system_timeout
 from etcdkit.transport.dial.steps import Wait, when_ready
 from etcdkit.transport.grpc import client_call, dial
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata

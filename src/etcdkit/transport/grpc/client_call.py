@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from math import ceil
 from typing import TYPE_CHECKING, Final
 
+from etcdkit.base.certificates.socket_name import certificate_name
 from etcdkit.base.errors import (
     CANCELED,
     DEADLINE_EXCEEDED,
@@ -22,7 +23,6 @@ from etcdkit.base.errors import (
     UNKNOWN,
     EtcdError,
 )
-from etcdkit.base.socket_name import certificate_name
 from etcdkit.base.version import RELEASE
 from etcdkit.transport.dial.reasons import grpc_dial_text
 from etcdkit.transport.http2.client import Http2Session, Http2Stream

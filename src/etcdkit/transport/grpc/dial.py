@@ -11,8 +11,8 @@ from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final
 
-from etcdkit.base import system
-from etcdkit.base.forks import keep_private
+from etcdkit.base.host import system
+from etcdkit.base.host.forks import keep_private
 from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
 from etcdkit.transport.dial.reasons import socket_error_text
 

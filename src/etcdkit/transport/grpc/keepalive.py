@@ -17,7 +17,7 @@ from math import inf
 from time import monotonic
 from typing import Final
 
-from etcdkit.base.reprs import describe
+from etcdkit.base.display.reprs import describe
 from etcdkit.transport.http2.client import Http2Endpoint, Http2Session
 
 # grpc-go's: shorter times between pings are raised to this one.

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, INTERNAL, RESOURCE_EXHAUSTED, UNIMPLEMENTED, UNKNOWN
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go.text import quote_text
 from etcdkit.transport.http2 import outcome
 from etcdkit.transport.http2.server import Stream
 

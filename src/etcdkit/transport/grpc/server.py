@@ -19,9 +19,9 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE, Stopped
+from etcdkit.base.host.memory_limit import default_budget_bytes, find_memory_limit
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.base.log import log_warn
-from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
-from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc.compression import TooLarge, deflate, inflate
 from etcdkit.transport.grpc.refusals import refusal, too_large

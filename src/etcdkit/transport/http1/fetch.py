@@ -23,8 +23,8 @@ from http import HTTPStatus
 from typing import Any, Final, TypeVar, cast
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from etcdkit.base import system
-from etcdkit.base.urls import SOCKET_SCHEMES, Url, join_host_port
+from etcdkit.base.go.urls import SOCKET_SCHEMES, Url, join_host_port
+from etcdkit.base.host import system
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.http1.client import IdleConnections, IncomingAnswer
 from etcdkit.transport.http1.client_connection import ClientConnection

@@ -39,7 +39,7 @@ from uvicorn import Config
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol, RequestResponseCycle
 from uvicorn.server import ServerState
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.gil import yield_to_threads

@@ -12,7 +12,7 @@ from etcdkit.transport.http2.server import IMPLEMENTATION
 def warn_if_on_h2(log: logging.Logger) -> None:
     if IMPLEMENTATION != "h2":
         return
-    from etcdkit.base.reinstall import describe_compiling  # its imports would slow down every start
+    from etcdkit.base.install.reinstall import describe_compiling  # its imports would slow down every start
 
     fault = find_binding_fault()
     log_warn(

@@ -15,8 +15,8 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
+from etcdkit.base.go.urls import Url
 from etcdkit.base.ids import format_id
-from etcdkit.base.urls import Url
 from etcdkit.transport.http1.client import IdleConnections, IncomingAnswer
 from etcdkit.transport.http1.client_connection import ClientConnection
 from etcdkit.transport.http1.fetch import connect

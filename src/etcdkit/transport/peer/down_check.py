@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from etcdkit.base.urls import Url
+from etcdkit.base.go.urls import Url
 from etcdkit.transport.peer.client import PeerFailure, dial
 from etcdkit.transport.peer.urls import UrlPicker
 from etcdkit.transport.peer.world import World

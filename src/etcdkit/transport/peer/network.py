@@ -22,10 +22,10 @@ import random
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from etcdkit.base.go.urls import UrlError
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_debug, log_info, log_warn
-from etcdkit.base.tasks import TaskOwner
-from etcdkit.base.urls import UrlError
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import NO_MEMBER
 from etcdkit.transport.peer.counters import PeerCounters

@@ -26,10 +26,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from etcdkit.base import system
-from etcdkit.base.file_digest import DIGEST_BYTES
-from etcdkit.base.files import sync_directory
-from etcdkit.base.tasks import run_on_thread
+from etcdkit.base.disk.file_digest import DIGEST_BYTES
+from etcdkit.base.disk.files import sync_directory
+from etcdkit.base.host import system
+from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.storage.maintenance_rules import check_copy
 from etcdkit.storage.wal.files import FREED_BYTES_MAX, free_in_steps, start_writing
 

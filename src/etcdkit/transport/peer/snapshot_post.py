@@ -22,10 +22,10 @@ from typing import Final, Protocol
 
 import google_crc32c
 
-from etcdkit.base.file_digest import DIGEST_BYTES
+from etcdkit.base.disk.file_digest import DIGEST_BYTES
+from etcdkit.base.go.urls import Url
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import Url
 from etcdkit.pb.raft_values import Message
 from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.transport.http1.client import IncomingAnswer

@@ -13,9 +13,9 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
+from etcdkit.base.go.urls import Url
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import Url
 from etcdkit.transport.http1.client_connection import ClientConnection
 from etcdkit.transport.peer.client import (
     PeerFailure,

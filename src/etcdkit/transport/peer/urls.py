@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 
-from etcdkit.base.urls import SCHEMES, SOCKET_SCHEMES, Url, UrlError, join_host_port
+from etcdkit.base.go.urls import SCHEMES, SOCKET_SCHEMES, Url, UrlError, join_host_port
 
 
 def parse_peer_url(text: str) -> Url:

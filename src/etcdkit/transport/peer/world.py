@@ -9,7 +9,7 @@ from collections.abc import Coroutine, Sequence
 from dataclasses import dataclass, field
 
 from etcdkit.base.ids import format_id
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_PROP
 from etcdkit.transport.peer.counters import PeerCounters

@@ -28,10 +28,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.certificate_expiry import find_bundle_expiry, find_first_expiry
+from etcdkit.base.certificates.expiry import find_bundle_expiry, find_first_expiry
+from etcdkit.base.certificates.pem import PemFile
+from etcdkit.base.certificates.x509 import CLIENT_AUTH, X509Fields, find_namesakes, read_certificates
 from etcdkit.base.log import log_error, log_info, log_warn
-from etcdkit.base.pem import PemFile
-from etcdkit.base.x509 import CLIENT_AUTH, X509Fields, find_namesakes, read_certificates
 from etcdkit.transport.dial.chains import WRONG_PURPOSE, read_chains
 from etcdkit.transport.dial.context import (
     WRONG_ISSUER,

@@ -10,7 +10,7 @@ import ssl
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from etcdkit.base.pem import PEM_BYTES_MAX, PemFile, read_blocks
+from etcdkit.base.certificates.pem import PEM_BYTES_MAX, PemFile, read_blocks
 from etcdkit.transport.dial.context import load_key_pair, trust
 from etcdkit.transport.dial.from_files import TlsFilesError
 

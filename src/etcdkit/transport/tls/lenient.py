@@ -20,8 +20,8 @@ from typing import Any, Final, cast
 from cryptography.hazmat.bindings.openssl.binding import Binding
 from OpenSSL import SSL, crypto
 
-from etcdkit.base.pem import PemFile
-from etcdkit.base.x509 import ADDRESS, CLIENT_AUTH, DNS, X509Fields, find_namesakes, read_certificates
+from etcdkit.base.certificates.pem import PemFile
+from etcdkit.base.certificates.x509 import ADDRESS, CLIENT_AUTH, DNS, X509Fields, find_namesakes, read_certificates
 from etcdkit.transport.dial.chains import WRONG_PURPOSE, check_chain, read_chain, verify_error
 from etcdkit.transport.dial.context import WRONG_ISSUER
 from etcdkit.transport.tls.files import KeyPair

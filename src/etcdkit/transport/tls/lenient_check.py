@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from etcdkit.base.pem import PemFile
+from etcdkit.base.certificates.pem import PemFile
 from etcdkit.transport.dial.context import load_key_pair, make_context
 from etcdkit.transport.dial.standard_context import StandardContext
 from etcdkit.transport.tls.files import KeyPair

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from etcdkit.base.x509 import SERVER_AUTH, X509Fields, read_certificates
+from etcdkit.base.certificates.x509 import SERVER_AUTH, X509Fields, read_certificates
 from etcdkit.transport.dial.chains import WRONG_PURPOSE, check_chain, verify_error
 from etcdkit.transport.dial.context import WRONG_ISSUER, WRONG_NAME, ClientContext, load_key_pair
 from etcdkit.transport.dial.handshake import check_server, configured

@@ -13,9 +13,9 @@ import logging
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from etcdkit.base import asn1
-from etcdkit.base.pem import read_blocks
-from etcdkit.base.x509 import X509Fields
+from etcdkit.base.certificates import asn1
+from etcdkit.base.certificates.pem import read_blocks
+from etcdkit.base.certificates.x509 import X509Fields
 from etcdkit.transport.dial.from_files import FileState, file_state
 from etcdkit.transport.tls.errors import TlsRefused
 

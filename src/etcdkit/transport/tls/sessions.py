@@ -20,7 +20,7 @@ import ssl
 import time
 from typing import Final
 
-from etcdkit.base.x509 import CLIENT_AUTH
+from etcdkit.base.certificates.x509 import CLIENT_AUTH
 from etcdkit.transport.dial.chains import check_chain, read_chains
 from etcdkit.transport.dial.standard_context import StandardContext
 from etcdkit.transport.tls.errors import TlsRefused

@@ -42,5 +42,5 @@ sys.addaudithook(refuse_linux)
 
 # Only for this import: other modules would look for the libraries of macOS.
 sys.platform = "darwin"
-importlib.import_module("etcdkit.base.system")
+importlib.import_module("etcdkit.base.host.system")
 sys.platform = "linux"

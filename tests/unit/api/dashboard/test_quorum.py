@@ -6,7 +6,7 @@ import pytest
 
 from etcdkit.admin.doctor.split_brain import LogReading, describe_split
 from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion, after_removal, judge, next_step
-from etcdkit.base.quorum_advice import RECOVER_QUORUM
+from etcdkit.base.display.quorum_advice import RECOVER_QUORUM
 
 
 def members(*, up: int, down: int = 0) -> list[Voice]:

@@ -10,8 +10,8 @@ from websockets.asyncio.client import connect
 
 from etcdkit.api.traffic.audit import LEASE_KEYS_MAX
 from etcdkit.api.traffic.visit import Visit
+from etcdkit.base.display.key_text import key_text
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.key_text import key_text
 from etcdkit.client.rpc import method
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import rpc_pb2 as rpc

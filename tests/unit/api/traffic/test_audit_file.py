@@ -15,7 +15,7 @@ import pytest
 from etcdkit.api.traffic import audit_file
 from etcdkit.api.traffic.audit_file import QUEUED_BYTES_MAX, AuditFile
 from etcdkit.base.log import format_line, silent_logger
-from etcdkit.base.log_rotation import LogRotation, RotatingFile
+from etcdkit.base.log.rotation import LogRotation, RotatingFile
 from tests.unit.api.traffic.member import running_member
 from tests.unit.event_loop import run, until
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream, unary_that_waits
 from etcdkit.base.errors import INTERNAL, UNKNOWN, EtcdError
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb import v3lock_pb2
 from etcdkit.transport.grpc.call import Call
 from tests.unit.api.v3.fake_call import FakeCall

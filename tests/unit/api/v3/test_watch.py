@@ -15,7 +15,7 @@ from etcdkit.api.v3.watch import MALFORMED_TEXT, WatchApi
 from etcdkit.api.v3.watch_call import WatchCall
 from etcdkit.api.v3.watch_grants import PARTS_MAX
 from etcdkit.base.errors import EtcdError, NoLeader, RequestTooManyRequests
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.watch.unsynced import MOMENT_TICKS

@@ -12,7 +12,7 @@ import pytest
 
 from etcdkit.api.v3.local import HIGH_MARK_BYTES
 from etcdkit.api.v3.watch import WatchApi
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb.rpc_pb2 import WatchResponse
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.flow.budget import Budget

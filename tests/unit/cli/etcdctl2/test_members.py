@@ -6,7 +6,7 @@ from math import inf
 
 import pytest
 
-from etcdkit.base.urls import UrlError
+from etcdkit.base.go.urls import UrlError
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.members import ListedMember, V2MembersClient
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with

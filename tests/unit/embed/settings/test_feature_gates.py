@@ -7,8 +7,8 @@ import dataclasses
 
 import pytest
 
+from etcdkit.base.go.urls import Url
 from etcdkit.base.log import close_logger
-from etcdkit.base.urls import Url
 from etcdkit.cli.etcd.start import EarlyExit, prepare
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import GATES

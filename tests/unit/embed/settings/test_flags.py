@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.base.go_text import read_integer
+from etcdkit.base.go.text import read_integer
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.flags import HelpWanted, UsageError, parse_arguments
 from etcdkit.embed.settings.precedence import config_of_flags

@@ -9,7 +9,7 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import silent_logger
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.client.rpc.method import KV_RANGE, LEASE_KEEP_ALIVE_PATH, WATCH_PATH
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.members import MemberChannels, MemberLimits

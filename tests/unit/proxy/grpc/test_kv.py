@@ -10,7 +10,7 @@ import pytest
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import INTERNAL
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.client.rpc import request as build
 from etcdkit.client.rpc.method import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RANGE, KV_TXN
 from etcdkit.pb import kv_pb2 as kv

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.admin.advice import check_not_left_behind
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import silent_logger
 from etcdkit.cli.etcdutl.command.hashkv import hash_file

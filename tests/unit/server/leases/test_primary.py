@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.errors import LeaseNotFound
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb.rpc_pb2 import (
     DeleteRangeRequest,
     LeaseTimeToLiveRequest,

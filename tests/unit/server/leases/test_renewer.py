@@ -12,7 +12,7 @@ import pytest
 from etcdkit.api.ops.app import application
 from etcdkit.api.ops.peer_leases import LeaderLeases, lease_routes
 from etcdkit.base.errors import EtcdError, LeaderChanged, LeaseNotFound, NoLeader, Timeout, TimeoutWaitAppliedIndex
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb.rpc_pb2 import LeaseTimeToLiveRequest, LeaseTimeToLiveResponse
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.batch_format import BATCH_LEASES_MAX, NOT_RENEWED

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from etcdkit.base.errors import UNAVAILABLE, Canceled, RequestTooManyRequests
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.base.log import silent_logger
-from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.requests import password_hashing as module
 from etcdkit.server.requests import password_queue
 from etcdkit.server.requests.password_hashing import PasswordHasher, PasswordTooLong

@@ -8,7 +8,7 @@ from collections.abc import Callable, Generator
 import pytest
 
 from etcdkit.base.errors import Canceled, Compacted
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.server.requests.sliced_reads import (
     CANCELLED_AT_ONCE_MAX,
     READS_AT_ONCE_MAX,

@@ -210,7 +210,7 @@ def test_a_corrupt_piece_counts_as_compacted(small):
 
 @pytest.mark.parametrize(("is_sending", "kept_mib"), [(False, 7), (True, 15)])
 def test_without_room_on_the_disk_fewer_entries_stay_in_memory(small, monkeypatch, is_sending, kept_mib):
-    monkeypatch.setattr("etcdkit.base.disk_space.free_bytes", lambda path: 200 * MIB)
+    monkeypatch.setattr("etcdkit.base.disk.space.free_bytes", lambda path: 200 * MIB)
     small.is_sending, small.followers = is_sending, [0]
     small.apply(kept_mib, LARGE)
     assert (len(small), small.disk_mib()) == (kept_mib, 0)
@@ -222,7 +222,7 @@ def test_without_room_on_the_disk_fewer_entries_stay_in_memory(small, monkeypatc
 
 def test_the_files_leave_room_for_a_defragmentation_and_the_disk_is_tried_again(small, monkeypatch):
     room_mib = 256 + 8 + 7
-    monkeypatch.setattr("etcdkit.base.disk_space.free_bytes", lambda path: (room_mib - small.disk_mib()) * MIB)
+    monkeypatch.setattr("etcdkit.base.disk.space.free_bytes", lambda path: (room_mib - small.disk_mib()) * MIB)
     small.is_sending = True
     for _ in range(15):
         small.apply(1, LARGE)
@@ -240,7 +240,7 @@ def test_the_files_stay_until_the_member_needs_their_space(small, monkeypatch, i
     small.followers, small.is_sending = [0], True
     small.apply(4, LARGE)
     free_mib = 128 + 8
-    monkeypatch.setattr("etcdkit.base.disk_space.free_bytes", lambda path: free_mib * MIB)
+    monkeypatch.setattr("etcdkit.base.disk.space.free_bytes", lambda path: free_mib * MIB)
     small.apply(4, LARGE)
     turns_wanted = small.turns_wanted
     small.turn()

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 from etcdkit.base.log import silent_logger
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb.rpc_pb2 import CompactionRequest, PutRequest
 from etcdkit.server.upkeep.auto_compaction import AutoCompaction
 from etcdkit.server.upkeep.compaction_policy import RevisionCompactor

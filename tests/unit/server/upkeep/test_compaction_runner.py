@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.log import silent_logger
-from etcdkit.base.memory_plan import MemoryPlan
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner

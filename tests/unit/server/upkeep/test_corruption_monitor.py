@@ -8,7 +8,7 @@ from typing import Any, cast
 from etcdkit.base.errors import Timeout
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.log import silent_logger
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.server.upkeep.corruption_monitor import CorruptionMonitor
 from tests.unit.event_loop import run, until
 

@@ -11,7 +11,7 @@ from itertools import count
 import pytest
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.tasks import run_on_thread
+from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.server.upkeep import compaction_runner
 from etcdkit.storage.backend.jobs.child_process import Child
 from etcdkit.storage.maintenance_rules import Task

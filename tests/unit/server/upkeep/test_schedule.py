@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.storage import maintenance_rules
 from etcdkit.storage.backend import deletion_budget

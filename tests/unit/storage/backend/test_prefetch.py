@@ -14,7 +14,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdkit.base import memory_limit, system
+from etcdkit.base.host import memory_limit, system
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.hash_kv import hash_steps

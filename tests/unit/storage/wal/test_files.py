@@ -83,7 +83,7 @@ def test_a_short_atomic_write_replaces_nothing_and_leaves_nothing(tmp_path):
     path = tmp_path / "file"
     path.write_bytes(b"old")
     program = (
-        "import resource, sys; from etcdkit.base.files import write_atomically; "
+        "import resource, sys; from etcdkit.base.disk.files import write_atomically; "
         "resource.setrlimit(resource.RLIMIT_FSIZE, (10, 10)); write_atomically(sys.argv[1], bytes(20))"
     )
     done = subprocess.run([sys.executable, "-B", "-c", program, path], capture_output=True, text=True)

@@ -1,6 +1,6 @@
 """A budget whose turns the test runs."""
 
-from etcdkit.base.memory_plan import MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 
 KIB, MIB = 1 << 10, 1 << 20

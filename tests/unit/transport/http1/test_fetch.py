@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.base.urls import Url
+from etcdkit.base.go.urls import Url
 from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, connect, fetch, server_of, split_url
 from tests.harness import free_port
 from tests.patience import PATIENCE_SECONDS

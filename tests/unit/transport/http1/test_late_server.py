@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import cast
 
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.transport.http1.late_server import LateHttp
 from etcdkit.transport.mux import Mux
 from tests.unit.event_loop import run, until

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.base.urls import UrlError
+from etcdkit.base.go.urls import UrlError
 from etcdkit.pb.raft_values import Entry, Message, Snapshot
 from etcdkit.raft.constants import (
     LOCAL_APPEND_THREAD,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.base.urls import UrlError
+from etcdkit.base.go.urls import UrlError
 from etcdkit.transport.peer.urls import UrlPicker, parse_peer_url
 
 

@@ -21,7 +21,7 @@ LOG = logging.getLogger("test")
 
 
 class Lines:
-    """Implements `base.log_output.Output`."""
+    """Implements `base.log.output.Output`."""
 
     def __init__(self) -> None:
         self.lines: list[bytes] = []

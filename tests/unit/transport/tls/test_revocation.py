@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import uvloop
 
-from etcdkit.base.x509 import read_certificates
+from etcdkit.base.certificates.x509 import read_certificates
 from etcdkit.transport.tls import TlsSettings
 from etcdkit.transport.tls.errors import TlsRefused
 from etcdkit.transport.tls.open_connections import REVIEW_SECONDS

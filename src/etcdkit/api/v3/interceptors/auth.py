@@ -20,7 +20,7 @@ from google.protobuf.message import DecodeError
 from etcdkit.api.v3.interceptors.authentication import Authenticator
 from etcdkit.api.v3.interceptors.deferred_stream import DeferredStream
 from etcdkit.base.errors import EtcdError, InvalidAuthToken, PermissionDenied, UserEmpty, UserNotFound
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_table import BY_STATE, INNER, LOG_IN, OPEN, ROOT, ROOT_TO_WRITE, ROOT_UNTRANSLATED, RPC_BY_PATH
 from etcdkit.server.consensus.raft_status import RaftStatus

@@ -27,8 +27,8 @@ from typing import Final, NamedTuple
 from google.protobuf.message import DecodeError
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.isolation import isolated
 from etcdkit.base.log import DEBUG, Duration, format_time, log_debug, log_warn
+from etcdkit.base.loop.isolation import isolated
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.request.redacted_text import describe_request

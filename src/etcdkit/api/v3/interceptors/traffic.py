@@ -26,7 +26,7 @@ from etcdkit.api.v3.interceptors.traffic_txn import show_ops_steps
 from etcdkit.api.v3.interceptors.traffic_wire import find_event_key, find_revision
 from etcdkit.api.v3.local import LocalCall, WebOrigin
 from etcdkit.base.errors import CANCELED, INTERNAL, RESOURCE_EXHAUSTED, EtcdError, RequestTooManyRequests
-from etcdkit.base.isolation import report_failure
+from etcdkit.base.loop.isolation import report_failure
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_table import BIDI_STREAM, READ, RPC_BY_PATH, UNARY
 from etcdkit.state.auth import AuthStore

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, BinaryIO, ClassVar, NoReturn
 
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.go_text import to_bytes
+from etcdkit.base.go.text import to_bytes
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
 
 if TYPE_CHECKING:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from etcdkit.base.duration import format_nanoseconds
-from etcdkit.base.go_text import quote, quote_text
+from etcdkit.base.go.duration import format_nanoseconds
+from etcdkit.base.go.text import quote, quote_text
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
 
 if TYPE_CHECKING:

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from google.protobuf.message import Message
 
-from etcdkit.base.duration import format_nanoseconds
-from etcdkit.base.go_text import json_string, to_text
+from etcdkit.base.go.duration import format_nanoseconds
+from etcdkit.base.go.text import json_string, to_text
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
 from etcdkit.pb.fields import is_repeated
 

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.behavior import Behavior
-from etcdkit.base.duration import format_nanoseconds
-from etcdkit.base.go_text import human_bytes
+from etcdkit.base.go.duration import format_nanoseconds
+from etcdkit.base.go.text import human_bytes
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, SnapshotStatus
 
 if TYPE_CHECKING:

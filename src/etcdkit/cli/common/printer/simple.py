@@ -6,8 +6,8 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.duration import format_nanoseconds
-from etcdkit.base.go_text import hex_bytes, quote_text
+from etcdkit.base.go.duration import format_nanoseconds
+from etcdkit.base.go.text import hex_bytes, quote_text
 from etcdkit.cli.common.printer.base import (
     EndpointHash,
     EndpointHealth,

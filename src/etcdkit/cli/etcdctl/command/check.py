@@ -14,7 +14,7 @@ from typing import Final
 
 from etcdkit.admin.member_metrics import NoMetrics, read_resident_bytes
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import quote_text, to_bytes
+from etcdkit.base.go.text import quote_text, to_bytes
 from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, INVALID_INPUT, Exit
 from etcdkit.cli.common.signals import exit_on_interrupt
 from etcdkit.cli.etcdctl.load import Load, LoadResult

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.base.go_text import GoError, parse_int
+from etcdkit.base.go.text import GoError, parse_int
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 

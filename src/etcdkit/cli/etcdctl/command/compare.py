@@ -9,7 +9,7 @@ from __future__ import annotations
 from itertools import takewhile
 from typing import Final
 
-from etcdkit.base.go_text import SPACES, GoError, parse_int, quote, unquote
+from etcdkit.base.go.text import SPACES, GoError, parse_int, quote, unquote
 from etcdkit.client.rpc.request import compare
 from etcdkit.pb import rpc_pb2 as rpc
 

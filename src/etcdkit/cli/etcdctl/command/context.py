@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import json
 
-from etcdkit.base.key_text import safe_text
-from etcdkit.base.reprs import without_passwords
+from etcdkit.base.display.key_text import safe_text
+from etcdkit.base.display.reprs import without_passwords
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.common.printer.table import table_lines

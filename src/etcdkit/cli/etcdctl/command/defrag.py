@@ -12,8 +12,8 @@ from typing import Final
 
 from etcdkit.admin.rolling_defrag import defragment as defragment_rolling
 from etcdkit.admin.rolling_defrag import parse_min_free
-from etcdkit.base.duration import format_nanoseconds
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
+from etcdkit.base.go.duration import format_nanoseconds
 from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.advertised import check_reached, choose_voters

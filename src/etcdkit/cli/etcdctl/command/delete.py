@@ -11,7 +11,7 @@ from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import PermissionDenied
-from etcdkit.base.go_text import quote_text, to_bytes
+from etcdkit.base.go.text import quote_text, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.command.get import check_range_flags

@@ -7,7 +7,7 @@ from typing import Final
 
 from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding
 from etcdkit.admin.doctor.diagnosis import Diagnosis, examine
-from etcdkit.base.go_text import join_escapes
+from etcdkit.base.go.text import join_escapes
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
 from etcdkit.cli.common.output import keep_directory_bytes
 from etcdkit.cli.etcdctl.session import Session

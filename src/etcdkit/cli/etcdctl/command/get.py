@@ -6,7 +6,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
-from etcdkit.base.go_text import to_bytes
+from etcdkit.base.go.text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import GoError, parse_int
+from etcdkit.base.go.text import GoError, parse_int
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from etcdkit.base.go_text import REGEXP_SPACES, GoError, unquote
+from etcdkit.base.go.text import REGEXP_SPACES, GoError, unquote
 from etcdkit.cli.common.exits import INVALID_INPUT, Exit
 
 _WORD: Final = re.compile(

@@ -11,7 +11,7 @@ import threading
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import to_text
+from etcdkit.base.go.text import to_text
 from etcdkit.base.thread_pool import with_thread_pool
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.inherited import inherited_variables

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 
-from etcdkit.base.go_text import to_bytes
+from etcdkit.base.go.text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl import bulk
 from etcdkit.cli.etcdctl.session import Session

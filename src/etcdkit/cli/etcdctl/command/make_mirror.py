@@ -7,7 +7,7 @@ from time import sleep
 from typing import Final
 
 from etcdkit.admin.mirror import ExtraKeys, MirrorJob
-from etcdkit.base.go_text import to_bytes
+from etcdkit.base.go.text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session

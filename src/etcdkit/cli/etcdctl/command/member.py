@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import SPACES, GoError, join_escapes, parse_uint
+from etcdkit.base.go.text import SPACES, GoError, join_escapes, parse_uint
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.get import is_serializable
 from etcdkit.cli.etcdctl.session import Session
@@ -90,7 +90,7 @@ def fetch_member_list(session: Session) -> MemberListResponse:
 def _check_urls(urls: list[str]) -> None:
     """Refuse invalid peer URLs without a request."""
     # Imported here because only two commands need it.
-    from etcdkit.base.urls import UrlError, check_url
+    from etcdkit.base.go.urls import UrlError, check_url
 
     try:
         for url in urls:

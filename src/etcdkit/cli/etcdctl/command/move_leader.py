@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from etcdkit.base.go_text import GoError, parse_uint
+from etcdkit.base.go.text import GoError, parse_uint
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
 

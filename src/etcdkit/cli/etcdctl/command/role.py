@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.go_text import to_bytes, to_text
+from etcdkit.base.go.text import to_bytes, to_text
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method

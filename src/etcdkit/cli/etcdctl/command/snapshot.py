@@ -16,7 +16,7 @@ from typing import Final
 
 from etcdkit.admin.backup.download import download
 from etcdkit.admin.errors import reason_of
-from etcdkit.base.files import sync_name
+from etcdkit.base.disk.files import sync_name
 from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.session import Session

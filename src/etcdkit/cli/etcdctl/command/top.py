@@ -7,9 +7,9 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
+from etcdkit.base.display.key_text import key_text, safe_text
 from etcdkit.base.errors import UNIMPLEMENTED, EtcdError
-from etcdkit.base.go_text import human_bytes
-from etcdkit.base.key_text import key_text, safe_text
+from etcdkit.base.go.text import human_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdctl.command.member import chosen_endpoints, fetch_member_list
 from etcdkit.cli.etcdctl.session import Session

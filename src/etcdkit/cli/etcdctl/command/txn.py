@@ -14,7 +14,7 @@ import sys
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.go_text import SPACES
+from etcdkit.base.go.text import SPACES
 from etcdkit.cli.common.exits import BAD_ARGS, INVALID_INPUT, Exit
 from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagError, FlagSet
 from etcdkit.cli.etcdctl.command.compare import CompareError, parse_compare

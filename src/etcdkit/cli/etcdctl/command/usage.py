@@ -6,9 +6,9 @@ import asyncio
 from contextlib import closing
 
 from etcdkit.admin.store_usage import measure
+from etcdkit.base.display.key_text import safe_text
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.go_text import human_bytes
-from etcdkit.base.key_text import safe_text
+from etcdkit.base.go.text import human_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.usage_report import ProgressLine, make_tally, print_report
 from etcdkit.cli.etcdctl.session import Session

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from google.protobuf.message import Message
 
-from etcdkit.base.go_text import to_bytes, to_text
+from etcdkit.base.go.text import to_bytes, to_text
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.password import read_password
 from etcdkit.cli.etcdctl.session import Session

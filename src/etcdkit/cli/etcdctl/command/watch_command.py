@@ -6,7 +6,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.go_text import quote, quote_text, to_bytes
+from etcdkit.base.go.text import quote, quote_text, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.inherited import inherited_variables

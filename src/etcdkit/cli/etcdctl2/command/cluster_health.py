@@ -11,8 +11,8 @@ from math import inf
 from typing import Final
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, exchange
-from etcdkit.base.go_text import quote_text
-from etcdkit.base.urls import UrlError, parse_url
+from etcdkit.base.go.text import quote_text
+from etcdkit.base.go.urls import UrlError, parse_url
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl2.answers import read_record
 from etcdkit.cli.etcdctl2.client import ClientError

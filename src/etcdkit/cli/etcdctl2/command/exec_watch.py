@@ -15,7 +15,7 @@ from __future__ import annotations
 import subprocess
 import sys
 
-from etcdkit.base.go_text import quote_text, to_bytes, to_system_text
+from etcdkit.base.go.text import quote_text, to_bytes, to_system_text
 from etcdkit.cli.common.inherited import CLOSE_FDS, inherited_variables
 from etcdkit.cli.common.session import read_environment
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, end_well_when_interrupted, error_line

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from etcdkit.base.go_text import to_text
+from etcdkit.base.go.text import to_text
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, error_line
 from etcdkit.cli.etcdctl2.keys import KeyEvent, KeyNode, Keys
 from etcdkit.cli.etcdctl2.output import print_line

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.base.go_text import quote_text
+from etcdkit.base.go.text import quote_text
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, plain_line
 from etcdkit.cli.etcdctl2.members import ListedMember, V2MembersClient

@@ -20,9 +20,9 @@ from etcdkit.admin.archive.overview import list_folder, list_gaps
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.admin.errors import AdminError
 from etcdkit.admin.point_in_time import is_incremental
-from etcdkit.base.go_text import human_bytes, join_escapes, to_bytes, to_text
+from etcdkit.base.display.key_text import safe_text
+from etcdkit.base.go.text import human_bytes, join_escapes, to_bytes, to_text
 from etcdkit.base.invariant import StorageError
-from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.common.output import print_error, safe_message
 from etcdkit.cli.etcdutl.session import OfflineSession

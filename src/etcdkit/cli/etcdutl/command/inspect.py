@@ -10,7 +10,7 @@ import os
 from typing import Final
 
 from etcdkit.admin.errors import file_errors
-from etcdkit.base.go_text import to_text
+from etcdkit.base.go.text import to_text
 from etcdkit.base.ids import format_id
 from etcdkit.cli.common.output import safe_message
 from etcdkit.cli.common.printer.choice import check_format

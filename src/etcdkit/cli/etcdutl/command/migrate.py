@@ -9,7 +9,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.go_text import GoError, parse_int, quote_text
+from etcdkit.base.go.text import GoError, parse_int, quote_text
 from etcdkit.base.invariant import InvariantError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.output import print_error

@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import lmdb
 
-from etcdkit.base.disk_space import check_room, reserve_for
+from etcdkit.base.disk.space import check_room, reserve_for
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.storage.backend.checksums.blocks import DATABASE, MIGRATED_KEY, MIGRATION_KEY, items_of_empty_store
 from etcdkit.storage.backend.checksums.checksum_writer import ChecksumWriter

@@ -32,7 +32,7 @@ from typing import Any, Final
 
 import lmdb
 
-from etcdkit.base.installation import check_not_replaced
+from etcdkit.base.install.installation import check_not_replaced
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import CRASH_SIGNALS, StoreDamaged
 from etcdkit.storage.backend.jobs.runner import JobError

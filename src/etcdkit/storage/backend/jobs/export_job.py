@@ -17,7 +17,7 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 from typing import IO, Final
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.base.invariant import InvariantError
 from etcdkit.storage.backend.jobs.child_job import ChildJob, Steps
 from etcdkit.storage.backend.jobs.child_process import Child

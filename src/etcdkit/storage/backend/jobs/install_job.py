@@ -19,7 +19,7 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any, Final, Protocol
 
-from etcdkit.base.disk_space import RESERVE_BYTES_MIN, check_room
+from etcdkit.base.disk.space import RESERVE_BYTES_MIN, check_room
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend.jobs.runner import Host, JobError
 from etcdkit.storage.backend.reader import BackendReader

@@ -24,7 +24,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 
 MAGIC: Final = 0xBEEFC0DE
 HEADER_BYTES: Final = 16

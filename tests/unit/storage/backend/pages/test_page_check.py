@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.base import system
+from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.pages import page_check

@@ -15,8 +15,8 @@ from h2.errors import ErrorCodes
 from h2.exceptions import ProtocolError
 from h2.settings import SettingCodes
 
-from etcdkit.base import system
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.host import system
 from etcdkit.transport.gil import yield_to_threads
 from etcdkit.transport.http2 import limits
 from etcdkit.transport.http2.outcome import CONNECTION_LOST

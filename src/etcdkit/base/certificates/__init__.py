@@ -1,0 +1,1 @@
+"""Reads certificates and keys, without the cost of importing a cryptography library."""

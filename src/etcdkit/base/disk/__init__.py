@@ -1,0 +1,1 @@
+"""Files and folders: privacy, crash safety and free space."""

@@ -1,0 +1,1 @@
+"""Go's formats, which users type and scripts parse: flags, durations, URLs and quoted text."""

@@ -1,0 +1,1 @@
+"""What the operating system and the machine give a process: system calls, forks and memory."""

@@ -1,0 +1,141 @@
+"""The memory plan: every size that follows from a member's memory budget, with its reason. It does no I/O.
+
+    limit of the cgroup  --memory_limit.py-->  budget  -->  pools, Raft log, write buffers  -->  the rest: the reserve
+
+`parts` adds up to the limit. What outgrows its part takes its memory from the reserve while it needs it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from etcdkit.base.host.memory_limit import UNLIMITED_BYTES
+
+# The interpreter, its libraries, and one child process.
+FIXED_BYTES: Final = 80 << 20
+# More writes in flight add only latency. These are at most 4,096 entries.
+PROPOSAL_BYTES_MAX: Final = 8 << 20
+# Without a limit, the machine may be small. And with a large one, the page cache makes better use of the rest.
+RESERVE_BYTES_MAX: Final = 512 << 20
+# A login stays in memory until its turn, also if its client has left. About 8,000 fit: several minutes of work.
+WAITING_LOGIN_BYTES: Final = 32 << 20
+VALUE_CACHE_BYTES: Final = 16 << 20
+# The default number of catch-up entries fits if they have 13 kB on average.
+CATCHUP_BYTES_MAX: Final = 64 << 20
+# One step of the log's compaction.
+CATCHUP_BYTES_MIN: Final = 2 << 20
+# If a commit is in flight and the live buffer has this size, apply must pause.
+WRITE_BUFFER_BYTES_MAX: Final = 64 << 20
+# Room for a few of the largest writes.
+WRITE_BUFFER_BYTES_MIN: Final = 4 << 20
+# Each snapshot has a child process.
+CHILD_BYTES: Final = 32 << 20
+# One paused backup must not stop all others.
+CLIENT_SNAPSHOTS_MIN: Final = 2
+CLIENT_SNAPSHOTS_MAX: Final = 4
+# Planned, but seldom needed. The value cache counts, because the responses of a burst share their values with it.
+STANDBY_BYTES: Final = WAITING_LOGIN_BYTES + CHILD_BYTES + VALUE_CACHE_BYTES
+# Kubernetes' API server has up to 200 writes in flight, and each conflict returns up to 1.5 MiB.
+BURST_BYTES_MAX: Final = 352 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class MemoryPlan:
+    """The sizes for one budget."""
+
+    budget_bytes: int
+    catchup_factor: float = 1.0  # --snapshot-catchup-entries, as a multiple of its default
+    limit_bytes: int | None = None
+
+    # -- inside the budget
+
+    @property
+    def pool_bytes(self) -> dict[str, int]:
+        """The limit of each pool. transport/flow/budget.py says what they hold."""
+        part = self.budget_bytes // 16
+        return {
+            "calls": 2 * part,
+            "uploads": 3 * part,
+            "anonymous": part,
+            "proposals": min(part, PROPOSAL_BYTES_MAX),
+            "responses": 2 * part,
+            "lists": 5 * part,
+            "streams": 2 * part,
+        }
+
+    @property
+    def watch_backlog_bytes(self) -> int:
+        """Recent events for slow watches. They alone must not make their pool tight: those watches need a grant."""
+        return self.pool_bytes["streams"] // 4
+
+    # -- beyond the budget
+
+    @property
+    def parts(self) -> dict[str, int]:
+        """All that can be in memory at once."""
+        return {**self._own_parts, "the reserve": self.reserve_bytes, "the key index": self.index_bytes}
+
+    @property
+    def _own_parts(self) -> dict[str, int]:
+        return {
+            "the interpreter and one child process": FIXED_BYTES,
+            "waiting logins and the value cache": WAITING_LOGIN_BYTES + VALUE_CACHE_BYTES,
+            "applied Raft entries": self.catchup_log_bytes,
+            "write buffers and changed pages": 3 * self.write_buffer_bytes,
+            "the budget": self.budget_bytes,
+        }
+
+    @property
+    def reserve_bytes(self) -> int:
+        """What the other parts leave of the limit. A member needs some, even if its limit is too small for that."""
+        size = 3 * self.budget_bytes // 2
+        if self.limit_bytes is not None:
+            size = min(size, self.limit_bytes - sum(self._own_parts.values()))
+        return min(max(size, self.budget_bytes // 2), max(RESERVE_BYTES_MAX, self.budget_bytes // 4))
+
+    @property
+    def _rest_bytes(self) -> int:
+        return (self.limit_bytes or UNLIMITED_BYTES) - sum(self._own_parts.values()) - self.reserve_bytes
+
+    @property
+    def index_bytes(self) -> int:
+        """For the key index, and for a follower's entries that are not on disk."""
+        return max(self._rest_bytes, 0)
+
+    @property
+    def overdraft_bytes(self) -> int:
+        """How much of STANDBY_BYTES a burst may use before calls are ended. Only a small reserve needs any."""
+        missing_bytes = min(11 * self.budget_bytes // 4, BURST_BYTES_MAX) - self.budget_bytes - self.reserve_bytes
+        return max(min(missing_bytes, STANDBY_BYTES + min(self._rest_bytes, 0)), 0)
+
+    @property
+    def catchup_log_bytes(self) -> int:
+        """The applied Raft entries that each member keeps, so that a short absence of a peer costs no snapshot."""
+        usual_bytes = max(CATCHUP_BYTES_MIN, min(self.budget_bytes // 8, CATCHUP_BYTES_MAX))
+        return int(usual_bytes * max(self.catchup_factor, 1.0))
+
+    @property
+    def follower_log_bytes(self) -> int:
+        """The leader's entries while a connected follower lags, if the disk has no room for them."""
+        return 4 * self.catchup_log_bytes
+
+    @property
+    def transfer_log_bytes(self) -> int:
+        """The same while a follower receives a snapshot. Without them, it needs another one."""
+        return max(self.budget_bytes, self.follower_log_bytes)
+
+    @property
+    def write_buffer_bytes(self) -> int:
+        """Three times this size can be in memory: the live buffer, the frozen one, and LMDB's changed pages."""
+        return min(max(self.budget_bytes // 8, WRITE_BUFFER_BYTES_MIN), WRITE_BUFFER_BYTES_MAX)
+
+    @property
+    def client_snapshots(self) -> int:
+        """How many snapshots run for clients at once."""
+        return min(max(self.budget_bytes // CHILD_BYTES, CLIENT_SNAPSHOTS_MIN), CLIENT_SNAPSHOTS_MAX)
+
+    @property
+    def expected_peak_bytes(self) -> int:
+        """Without the key index. The Raft log and the copies of requests in progress take about another budget."""
+        return FIXED_BYTES + 2 * self.budget_bytes
