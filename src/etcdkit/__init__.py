@@ -237,7 +237,7 @@ def __getattr__(name: str) -> object:
     return getattr(import_module(f"{__name__}.{_PLACES[name]}"), name)
 
 
-# `etcd`, `python -m etcdkit` and `python -m etcdkit.sim` warn if what they run is stale. All others, above all etcdctl,
+# `etcd`, `python -m etcdkit` and `python -m sim` warn if what they run is stale. All others, above all etcdctl,
 # which starts often, pay for these comparisons only.
 if sys.argv and (sys.argv[0] == "-m" or sys.argv[0].endswith("/etcd")):
     from etcdkit.base.install.stale_build import stay_uncompiled, warn_if_stale

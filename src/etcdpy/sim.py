@@ -1,10 +1,10 @@
-"""Forwards `python -m etcdpy.sim` to `python -m etcdkit.sim`."""
+"""Forwards `python -m etcdpy.sim` to `python -m sim`."""
 
 import sys
 import warnings
 
-from etcdkit.sim.__main__ import main
+from sim.__main__ import main
 
 if __name__ == "__main__":
-    warnings.warn("python -m etcdpy.sim is deprecated: use python -m etcdkit.sim", DeprecationWarning, stacklevel=1)
+    warnings.warn("python -m etcdpy.sim is deprecated: use python -m sim", DeprecationWarning, stacklevel=1)
     sys.exit(main())

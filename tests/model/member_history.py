@@ -20,9 +20,6 @@ from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ConfState, Entry, HardStat
 from etcdkit.server.bootstrap.recover import prepare_backend
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id
-from etcdkit.sim import requests as calls
-from etcdkit.sim.auth_model import ROLE, ROOT, SETUP, USER
-from etcdkit.sim.model import Model
 from etcdkit.state.alarm import AlarmStore
 from etcdkit.state.apply.applier import Applier
 from etcdkit.state.lease.lessor import Lessor
@@ -38,6 +35,9 @@ from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.schema import meta
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
+from sim.checks.auth_model import ROLE, ROOT, SETUP, USER
+from sim.checks.model import Model
+from sim.workloads import requests as calls
 from tests.unit.storage.stored import change_in_place, import_bolt, open_migrated, open_without_checksums
 
 KEYS = [b"key/%02d" % number for number in range(24)]

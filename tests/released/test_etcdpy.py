@@ -123,7 +123,7 @@ def test_the_simulator(tmp_path: Path) -> None:
     printed, warnings = run(tmp_path, "-m", "etcdpy.sim", "--replay", "17")
 
     assert "\nseed 17: " in printed
-    assert warnings == ["python -m etcdpy.sim is deprecated: use python -m etcdkit.sim"]
+    assert warnings == ["python -m etcdpy.sim is deprecated: use python -m sim"]
 
 
 def test_the_package_as_a_program(tmp_path: Path) -> None:

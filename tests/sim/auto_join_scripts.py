@@ -1,8 +1,8 @@
 """Scripts of clusters with --auto-join. No machine runs before the script boots it."""
 
 from etcdkit.raft.constants import MSG_PRE_VOTE, MSG_PROP, MSG_VOTE_RESP
-from etcdkit.sim.auto_join import TWIN
-from etcdkit.sim.settings import FOUNDED_AGAIN, NEIGHBOUR
+from sim.settings import FOUNDED_AGAIN, NEIGHBOUR
+from sim.world.auto_join import TWIN
 from tests.sim.scripted import script
 
 AUTO_JOIN = {"auto_join": True, "pre_vote": True, "check_quorum": True}

@@ -22,10 +22,6 @@ from etcdkit.server.consensus.write_queue import WriteQueue
 from etcdkit.server.requests.read_index import ReadQueue
 from etcdkit.server.requests.reads import Reads
 from etcdkit.server.snapshot.create import SnapshotCreator
-from etcdkit.sim import process
-from etcdkit.sim.backend import VirtualBackend
-from etcdkit.sim.cues import Rare
-from etcdkit.sim.faults import Faults
 from etcdkit.state.mvcc.index import Index
 from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.state.mvcc.store import Store
@@ -33,6 +29,10 @@ from etcdkit.state.v2store import V2Store
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.wal.encoder import Encoder
 from etcdkit.storage.wal.segment import Segment
+from sim.faults.cues import Rare
+from sim.faults.planted import Faults
+from sim.world import process
+from sim.world.backend import VirtualBackend
 from tests.sim import scripts
 from tests.sim.failover_bugs import FAILOVER_BUGS
 from tests.sim.planting import Bug, Patch, changes_leaders, changes_members, has_ambush

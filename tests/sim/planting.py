@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 from itertools import count, islice
 from typing import Any
 
-from etcdkit.sim.cues import Cue, MemberAction
-from etcdkit.sim.faults import Faults
-from etcdkit.sim.run import Run
-from etcdkit.sim.runner import collecting_afterwards
-from etcdkit.sim.settings import MEMBERS, Settings
+from sim.faults.cues import Cue, MemberAction
+from sim.faults.planted import Faults
+from sim.runner import collecting_afterwards
+from sim.runs.cluster import Run
+from sim.settings import MEMBERS, Settings
 from tests.sim.scripted import ScriptedRun
 
 # So many that chance does not decide: a script shows its bug in most seeds, random faults in one of twenty or more.

@@ -7,8 +7,8 @@ from etcdkit.server.consensus.inflight_proposals import InflightProposals
 from etcdkit.server.leases.forwarding import LeaseForwarding
 from etcdkit.server.membership.peers import Peers
 from etcdkit.server.requests.read_index import ReadQueue
-from etcdkit.sim.requests import LeaseGrant, Range, Renew
 from etcdkit.state.lease.lessor import Lessor
+from sim.workloads.requests import LeaseGrant, Range, Renew
 from tests.sim.planting import Bug, Patch
 from tests.sim.scripted import script
 

@@ -2,9 +2,9 @@
 
 from etcdkit.embed.self_repair import rules
 from etcdkit.pb.raft_values import HardState, Snapshot
-from etcdkit.sim.disk import fresh_disk
-from etcdkit.sim.faults import NO_FAULTS
-from etcdkit.sim.wal import VirtualWal
+from sim.faults.planted import NO_FAULTS
+from sim.world.disk import fresh_disk
+from sim.world.wal import VirtualWal
 from tests.sim.planting import Bug, Patch
 
 right_record, right_merge = rules.record_snapshot, rules.merge_hard_state

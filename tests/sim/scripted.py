@@ -6,12 +6,12 @@ A script waits for states, not for moments, so it reaches its case whatever the 
 from contextlib import contextmanager
 from dataclasses import replace
 
-from etcdkit.sim.faults import NO_FAULTS
-from etcdkit.sim.nemesis import Nemesis
-from etcdkit.sim.network import copy_message
-from etcdkit.sim.requests import OK, Put
-from etcdkit.sim.run import Run
-from etcdkit.sim.settings import Settings
+from sim.faults.nemesis import Nemesis
+from sim.faults.planted import NO_FAULTS
+from sim.runs.cluster import Run
+from sim.settings import Settings
+from sim.workloads.requests import OK, Put
+from sim.world.network import copy_message
 
 WAIT_SECONDS_MAX = 60.0
 # Until the script or the healing ends it.

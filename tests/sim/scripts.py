@@ -1,7 +1,7 @@
 """Scripts for the planted bugs that random faults rarely show. They only cause faults: the simulator's checks judge."""
 
 from etcdkit.raft.constants import MSG_APP_RESP, MSG_PROP
-from etcdkit.sim.requests import OK, AlarmCall, V2Call
+from sim.workloads.requests import OK, AlarmCall, V2Call
 from tests.sim.scripted import FOREVER_SECONDS, script
 
 # Such a write has several sectors, and a few of them fill a segment of the WAL.

@@ -22,13 +22,13 @@ from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.compaction_policy import PeriodicCompactor
-from etcdkit.sim.settings import Settings
 from etcdkit.state.apply.state_machine import Preloaded, StateMachine
 from etcdkit.state.auth.open_streams import OpenStreams
 from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import MembershipChange
 from etcdkit.storage.bolt.import_bolt import build_version
+from sim.settings import Settings
 from tests.sim import scripts
 from tests.sim.planting import Bug, Patch, changes_members, sends_snapshots
 

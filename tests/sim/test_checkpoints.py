@@ -4,9 +4,9 @@ import pytest
 
 from etcdkit.raft.constants import MSG_APP_RESP
 from etcdkit.server.leases.checkpoints import Checkpoints
-from etcdkit.sim.requests import OK, AlarmCall, LeaseGrant, LeaseRevoke, Renew
-from etcdkit.sim.settings import MemberFlags
 from etcdkit.state.lease.lessor import CHECKPOINT_INTERVAL_SECONDS
+from sim.settings import MemberFlags
+from sim.workloads.requests import OK, AlarmCall, LeaseGrant, LeaseRevoke, Renew
 from tests.sim.scripted import ScriptedRun, script
 
 TTL = 12

@@ -7,11 +7,11 @@ import pytest
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Message
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.raft.constants import MSG_PROP, MSG_TIMEOUT_NOW
-from etcdkit.sim import process
-from etcdkit.sim.requests import OK, LeaseGrant, Range, Renew, V2Call
 from etcdkit.state.alarm import NOSPACE
 from etcdkit.state.members.change import remove_change
 from etcdkit.state.request.proposal import PUT
+from sim.workloads.requests import OK, LeaseGrant, Range, Renew, V2Call
+from sim.world import process
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
 
 # Far below the election timeout of 1 s.

@@ -4,16 +4,16 @@ import pytest
 
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry
 from etcdkit.raft.constants import MSG_APP, MSG_PROP
-from etcdkit.sim import auto_join
-from etcdkit.sim.agreement import SharedHistory
-from etcdkit.sim.auto_join import AutoJoinCluster
-from etcdkit.sim.cluster import SimulatedCluster
-from etcdkit.sim.requests import Compact, Delete
-from etcdkit.sim.rules.durability import DurabilityRules
-from etcdkit.sim.run import Run
 from etcdkit.state.members.change import remove_change
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.storage.wal.segment import SECTOR_BYTES
+from sim.checks.agreement import SharedHistory
+from sim.checks.rules.durability import DurabilityRules
+from sim.runs.cluster import Run
+from sim.workloads.requests import Compact, Delete
+from sim.world import auto_join
+from sim.world.auto_join import AutoJoinCluster
+from sim.world.cluster import SimulatedCluster
 from tests.sim import auto_join_scripts
 from tests.sim.planting import Bug, Patch
 from tests.sim.scripted import ScriptedRun, script

@@ -9,10 +9,10 @@ import pytest
 from etcdkit.base.invariant import InvariantError
 from etcdkit.embed.discovery.founders import Founder
 from etcdkit.embed.settings.errors import AlreadyBootstrapped
-from etcdkit.sim.clock import Schedule
-from etcdkit.sim.founding import run_founding
-from etcdkit.sim.run import Run
-from etcdkit.sim.trace import Trace
+from sim.runs.cluster import Run
+from sim.runs.founding import run_founding
+from sim.trace import Trace
+from sim.world.clock import Schedule
 
 # Far more than any of the bugs needs.
 SEEDS_MAX = 300
@@ -59,7 +59,7 @@ def test_no_member_starts_without_its_volume():
 @pytest.mark.parametrize(("name", "bug", "fault"), BUGS, ids=[bug.__name__ for _, bug, _ in BUGS])
 def test_a_planted_bug_is_found(monkeypatch, name, bug, fault):
     monkeypatch.setattr(Founder, name, bug)
-    monkeypatch.setattr("etcdkit.sim.founding.HEALING_SECONDS", 30.0)
+    monkeypatch.setattr("sim.runs.founding.HEALING_SECONDS", 30.0)
 
     def search():
         for seed in range(2, 10 * SEEDS_MAX, 10):

@@ -8,10 +8,10 @@ import pytest
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.embed.initial_root import InitialRoot
-from etcdkit.sim.clock import Schedule
-from etcdkit.sim.initial_root import run_initial_root
-from etcdkit.sim.run import Run
-from etcdkit.sim.trace import Trace
+from sim.runs.cluster import Run
+from sim.runs.initial_root import run_initial_root
+from sim.trace import Trace
+from sim.world.clock import Schedule
 
 # Far more than any of the bugs needs.
 SEEDS_MAX = 150
@@ -63,9 +63,9 @@ def test_a_new_cluster_is_never_open_and_never_stuck(seed):
 @pytest.mark.parametrize(("name", "bug", "fault"), BUGS, ids=[bug.__name__ for _, bug, _ in BUGS])
 def test_a_planted_bug_is_found(monkeypatch, name, bug, fault):
     monkeypatch.setattr(InitialRoot, name, bug)
-    monkeypatch.setattr("etcdkit.sim.initial_root.HEALING_SECONDS", 20.0)
+    monkeypatch.setattr("sim.runs.initial_root.HEALING_SECONDS", 20.0)
     if bug is never_take_over:  # found sooner if no fault changes the leader
-        monkeypatch.setattr("etcdkit.sim.initial_root.CHAOS_SECONDS", 0.0)
+        monkeypatch.setattr("sim.runs.initial_root.CHAOS_SECONDS", 0.0)
 
     def search():
         for seed in range(0, 2 * SEEDS_MAX, 2):

@@ -3,7 +3,7 @@
 import pytest
 
 from etcdkit.base.errors import NoLeader
-from etcdkit.sim.requests import OK, LeaseGrant, Renew
+from sim.workloads.requests import OK, LeaseGrant, Renew
 from tests.sim.test_slow_disks import play
 
 TTL = 3

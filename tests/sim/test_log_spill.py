@@ -4,10 +4,10 @@ from dataclasses import replace
 
 from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.server.snapshot import log_compaction, log_spill
-from etcdkit.sim.__main__ import describe_failure
-from etcdkit.sim.run import Run, run_seed
-from etcdkit.sim.wal import VirtualSnapshotter
 from etcdkit.storage.spill_file import SpillFile
+from sim.__main__ import describe_failure
+from sim.runs.cluster import Run, run_seed
+from sim.world.wal import VirtualSnapshotter
 
 SEEDS_MIN = 4
 SEEDS_MAX = 100

@@ -5,11 +5,11 @@ import random
 import pytest
 
 from etcdkit.base.invariant import InvariantError
-from etcdkit.sim.clock import Schedule
-from etcdkit.sim.lone_store import LoneStore
-from etcdkit.sim.lone_writes import Shape
-from etcdkit.sim.trace import Trace
 from etcdkit.state.watch.watchable_store import WatchableStore
+from sim.runs.lone_store import LoneStore
+from sim.trace import Trace
+from sim.workloads.lone_writes import Shape
+from sim.world.clock import Schedule
 from tests.sim.scripted import CALM
 
 SEEDS_MAX = 100

@@ -3,7 +3,7 @@
 import pytest
 
 from etcdkit.server.leases.revocation_delay import RevocationDelay
-from etcdkit.sim.requests import OK, LeaseGrant, LeaseRevoke, Renew
+from sim.workloads.requests import OK, LeaseGrant, LeaseRevoke, Renew
 from tests.sim.scripted import ScriptedRun, script
 
 ELECTION_SECONDS = 1.0

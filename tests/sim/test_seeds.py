@@ -9,14 +9,14 @@ from collections import Counter
 
 import pytest
 
-from etcdkit.sim.__main__ import describe_failure
-from etcdkit.sim.run import run_seed
-from etcdkit.sim.runner import run_seeds
+from sim.__main__ import describe_failure
+from sim.runner import run_seeds
+from sim.runs.cluster import run_seed
 
 SEEDS = 60
 DIGEST_SEEDS = (1, 2, 3, 5, 8)
 PRINT_DIGESTS = f"""
-from etcdkit.sim.run import run_seed
+from sim.runs.cluster import run_seed
 print([run_seed(seed).digest for seed in {DIGEST_SEEDS}])
 """
 

@@ -4,7 +4,7 @@ import pytest
 
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.constants import MSG_TIMEOUT_NOW
-from etcdkit.sim.requests import OK, LeaseGrant, Renew
+from sim.workloads.requests import OK, LeaseGrant, Renew
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
 from tests.sim.test_failover import seconds_until_ok
 

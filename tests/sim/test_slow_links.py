@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcdkit.sim import client
-from etcdkit.sim.requests import LeaseGrant, Range, Renew
+from sim.workloads import client
+from sim.workloads.requests import LeaseGrant, Range, Renew
 from tests.sim.test_slow_disks import play, terms
 
 ROUND_TRIPS = [0.05, 0.35, 0.6, 0.9, 1.5]

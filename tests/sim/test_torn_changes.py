@@ -3,8 +3,8 @@
 import pytest
 
 from etcdkit.raft.constants import MSG_APP
-from etcdkit.sim import process
 from etcdkit.storage.wal.segment import SECTOR_BYTES
+from sim.world import process
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdkit.server.membership import cluster_version
-from etcdkit.sim.run import Run, run_seed
-from etcdkit.sim.settings import CRASH, VERSIONS_DIGIT
 from etcdkit.state.members.versions import parse_version
+from sim.runs.cluster import Run, run_seed
+from sim.settings import CRASH, VERSIONS_DIGIT
 from tests.sim.scripted import CALM
 
 

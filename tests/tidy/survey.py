@@ -9,6 +9,7 @@ from typing import Final
 
 REPOSITORY: Final = Path(__file__).resolve().parents[2]
 SOURCE: Final = REPOSITORY / "src" / "etcdkit"
+SIMULATOR: Final = REPOSITORY / "sim"
 
 # Generated from client/aio, except for one file.
 GENERATED: Final = SOURCE / "client" / "sync"
@@ -19,11 +20,12 @@ FUNCTION_LINES_MAX: Final = 60
 
 def source_files() -> list[Path]:
     """Return our own Python files; what is generated is not ours to tidy."""
-    return sorted(path for path in SOURCE.rglob("*.py") if not path.stem.endswith("_pb2") and path.parent != GENERATED)
+    paths = [*SOURCE.rglob("*.py"), *SIMULATOR.rglob("*.py")]
+    return sorted(path for path in paths if not path.stem.endswith("_pb2") and path.parent != GENERATED)
 
 
 def name_of(path: Path) -> str:
-    return path.relative_to(SOURCE).as_posix()
+    return path.relative_to(SOURCE if path.is_relative_to(SOURCE) else REPOSITORY).as_posix()
 
 
 def measure_functions(text: str) -> Iterator[tuple[str, int]]:

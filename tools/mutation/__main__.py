@@ -3,7 +3,7 @@
     python -m tools.mutation --seeds 50                  a sample of 100 mutants; a second call goes on from its record
     python -m tools.mutation --runs 10                   tries each in 10 seeds, and notes the other ones that it needs
     python -m tools.mutation --first 1000                another sample, which shares no mutant with that
-    python -m tools.mutation --simulator d2ee36ba        the same mutants, and the simulator of that commit
+    python -m tools.mutation --simulator COMMIT          the same mutants, and the simulator of that commit
     python -m tools.mutation --only raft/reads.py        the mutants whose names contain this text
     python -m tools.mutation --coverage --seeds 200      no sample: lists each guard that always decided the same way
 
@@ -124,15 +124,15 @@ def _parse_arguments() -> argparse.Namespace:
 
 
 def _use_simulator(commit: str, folder: str) -> None:
-    archive = subprocess.check_output(["git", "archive", f"{commit}:src/etcdkit/sim"], cwd=REPOSITORY)
+    archive = subprocess.check_output(["git", "archive", f"{commit}:sim"], cwd=REPOSITORY)
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-    importlib.import_module("etcdkit.sim").__path__[:] = [folder]
+    importlib.import_module("sim").__path__[:] = [folder]
 
 
 def _run_seeds(mutants: list[Mutant], tallies: dict[str, Tally], record: Path, options: argparse.Namespace) -> None:
     trial = Trial()
     plant(mutants, trial.choose, trial.live)
-    make_run: Any = importlib.import_module("etcdkit.sim.run").Run
+    make_run: Any = importlib.import_module("sim.runs.cluster").Run
     own = [tallies.setdefault(mutant.name, Tally()) for mutant in mutants]
     runs_max = 0 if options.coverage else options.runs
     gc.freeze()

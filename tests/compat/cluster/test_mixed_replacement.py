@@ -19,7 +19,7 @@ from typing import Final
 import pytest
 
 from etcdkit.client.rpc.request import watch_request
-from etcdkit.sim.linearizability import check_history
+from sim.checks.linearizability import check_history
 from tests.compat.mixed import OURS, REAL, binary_of, promote, remove_member, start_mixed_cluster, wait_agreed
 from tests.e2e.clusters.clients import PREFIX, Clients
 from tests.harness_cluster import RunningCluster

@@ -16,7 +16,8 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import kv_pb2, rpc_pb2
-from etcdkit.sim.requests import (
+from etcdkit.state.mvcc.answer import Answer
+from sim.workloads.requests import (
     MOD_REVISION,
     OK,
     UNKNOWN,
@@ -30,7 +31,6 @@ from etcdkit.sim.requests import (
     read_answer,
     to_proposal,
 )
-from etcdkit.state.mvcc.answer import Answer
 
 CALL_SECONDS: Final = 10.0
 # Between two requests of a client: the load is bounded, and the checks need not chew through millions.

@@ -19,7 +19,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.aio import AsyncRpcClient
-from etcdkit.sim.linearizability import check_history
+from sim.checks.linearizability import check_history
 from tests.clients.machine import go_etcd, released_etcd
 from tests.e2e.clusters.board import Board, running_board
 from tests.e2e.clusters.clients import Clients

@@ -13,8 +13,8 @@ from etcdkit.raft.raft import Raft
 from etcdkit.raft.rawnode import RawNode
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.consensus.raft_settings import make_raft_config
-from etcdkit.sim.agreement import SharedHistory, check_logs_match
 from etcdkit.state.mvcc.answer import Answer
+from sim.checks.agreement import SharedHistory, check_logs_match
 
 
 def vote(member: int, term: int, candidate: int, *, reject: bool = False) -> Message:

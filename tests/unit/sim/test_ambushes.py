@@ -3,11 +3,11 @@
 import random
 from dataclasses import replace
 
-from etcdkit.sim.ambushes import Ambushes
-from etcdkit.sim.cues import MemberAction, Rare
-from etcdkit.sim.partitions import Partitions
-from etcdkit.sim.settings import TORN_WRITE, Ambush, choose_settings
-from etcdkit.sim.swarm import vary
+from sim.faults.ambushes import Ambushes
+from sim.faults.cues import MemberAction, Rare
+from sim.faults.partitions import Partitions
+from sim.settings import TORN_WRITE, Ambush, choose_settings
+from sim.swarm import vary
 from tests.unit.sim.worlds import CALM, make_cluster, wait_for_leader
 
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from etcdkit.pb.raft_values import Entry
-from etcdkit.sim.agreement import SharedHistory
-from etcdkit.sim.applier import ReportingApplier
-from etcdkit.sim.backend import Database, VirtualBackend
-from etcdkit.sim.clock import as_any
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
+from sim.checks.agreement import SharedHistory
+from sim.world.applier import ReportingApplier
+from sim.world.backend import Database, VirtualBackend
+from sim.world.clock import as_any
 from tests.unit.sim.worlds import make_cluster
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from etcdkit.sim.auth_model import ROLE, ROOT, SETUP, USER, AuthModel, Use
-from etcdkit.sim.requests import ALL_KEYS, READ, WRITE, AuthChange, Login
 from etcdkit.state.request import proposal as kinds
+from sim.checks.auth_model import ROLE, ROOT, SETUP, USER, AuthModel, Use
+from sim.workloads.requests import ALL_KEYS, READ, WRITE, AuthChange, Login
 
 A, B, ALL = Use(WRITE, b"a"), Use(WRITE, b"b"), Use(WRITE, ALL_KEYS, ALL_KEYS)
 NOBODY: Login = (b"", 0)

@@ -7,10 +7,10 @@ from pathlib import Path
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from etcdkit.sim.backend import Database, VirtualBackend
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
+from sim.world.backend import Database, VirtualBackend
 
 KEYS = st.sampled_from([b"a", b"b", b"c", b"d"])
 BUCKETS = st.sampled_from([buckets.KEY, buckets.MEMBERS, buckets.META])

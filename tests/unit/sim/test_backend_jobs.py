@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.sim.backend_jobs import JobBackend
-from etcdkit.sim.disk import Disk
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.schema import buckets
+from sim.world.backend_jobs import JobBackend
+from sim.world.disk import Disk
 
 FILE = Path("7.snap.db")
 

@@ -7,12 +7,12 @@ from collections import Counter
 from dataclasses import replace
 
 from etcdkit.base.errors import Compacted, RequestTooLarge, Timeout
-from etcdkit.sim.client import PATIENCE_SECONDS, SimulatedClient
-from etcdkit.sim.clock import Schedule
-from etcdkit.sim.requests import OK, REFUSED, UNKNOWN, ClientOperation, Compact, Put, Range, Renew, Request, Txn
-from etcdkit.sim.trace import Trace
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
+from sim.trace import Trace
+from sim.workloads.client import PATIENCE_SECONDS, SimulatedClient
+from sim.workloads.requests import OK, REFUSED, UNKNOWN, ClientOperation, Compact, Put, Range, Renew, Request, Txn
+from sim.world.clock import Schedule
 from tests.unit.sim.worlds import CALM
 
 

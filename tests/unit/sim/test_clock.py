@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from etcdkit.sim.clock import ProcessKilled, ProcessLoop, Schedule
+from sim.world.clock import ProcessKilled, ProcessLoop, Schedule
 
 
 def make_loop(schedule: Schedule, *, rate: float = 1.0) -> tuple[ProcessLoop, list[str]]:

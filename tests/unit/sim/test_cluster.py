@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdkit.base.invariant import InvariantError
-from etcdkit.sim.requests import ClientOperation, Put
+from sim.workloads.requests import ClientOperation, Put
 from tests.unit.sim.worlds import CALM, Asker, make_cluster, wait_for_leader
 
 

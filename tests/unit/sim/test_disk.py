@@ -5,10 +5,10 @@ from __future__ import annotations
 import random
 
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Snapshot
-from etcdkit.sim.disk import Disk, fresh_disk
-from etcdkit.sim.faults import NO_FAULTS, Faults
-from etcdkit.sim.wal import VirtualWal
 from etcdkit.storage.wal import WalSnapshot
+from sim.faults.planted import NO_FAULTS, Faults
+from sim.world.disk import Disk, fresh_disk
+from sim.world.wal import VirtualWal
 
 STATE = HardState(1, 0, 1)
 

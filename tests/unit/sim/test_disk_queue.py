@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from etcdkit.pb.raft_values import Entry
-from etcdkit.sim.clock import ProcessLoop, Schedule
-from etcdkit.sim.disk_queue import DiskQueue
+from sim.world.clock import ProcessLoop, Schedule
+from sim.world.disk_queue import DiskQueue
 from tests.unit.sim.test_disk import entries_on, make_disk, make_wal
 
 

@@ -1,7 +1,7 @@
 """The simulator's own account of what a WAL holds."""
 
 from etcdkit.pb.raft_values import Entry, HardState
-from etcdkit.sim.durable_log import DurableLog
+from sim.checks.durable_log import DurableLog
 
 
 def make_log():

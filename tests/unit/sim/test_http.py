@@ -5,9 +5,9 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from etcdkit.sim.clock import ProcessLoop, Schedule
-from etcdkit.sim.http import HttpNetwork
 from etcdkit.transport.http1.fetch import HttpAnswer
+from sim.world.clock import ProcessLoop, Schedule
+from sim.world.http import HttpNetwork
 
 
 async def echo(scope: Any, receive: Any, send: Any) -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdkit.sim.lease_check import NOT_FOUND, check_leases
-from etcdkit.sim.requests import OK, ClientOperation, LeaseGrant, LeaseRevoke, Renew, Request, Response
+from sim.checks.lease_check import NOT_FOUND, check_leases
+from sim.workloads.requests import OK, ClientOperation, LeaseGrant, LeaseRevoke, Renew, Request, Response
 
 GRANTED: Response = ("granted", 5)
 RENEWED: Response = ("renewed", 5)

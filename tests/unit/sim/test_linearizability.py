@@ -8,9 +8,9 @@ from itertools import permutations
 
 import pytest
 
-from etcdkit.sim.linearizability import HistoryCheck, check_history
-from etcdkit.sim.model import Model, read_items
-from etcdkit.sim.requests import (
+from sim.checks.linearizability import HistoryCheck, check_history
+from sim.checks.model import Model, read_items
+from sim.workloads.requests import (
     OK,
     REFUSED,
     UNKNOWN,

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from etcdkit.sim import __main__ as command
-from etcdkit.sim.cues import Rare
-from etcdkit.sim.run import Outcome
+from sim import __main__ as command
+from sim.faults.cues import Rare
+from sim.runs.cluster import Outcome
 
 GOOD = Outcome(seed=0, fault="", digest="", tail=[], events=0, operations=0, counts={}, rare_states=frozenset(Rare))
 

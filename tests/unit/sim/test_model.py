@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdkit.sim.model import Model
-from etcdkit.sim.requests import (
+from sim.checks.model import Model
+from sim.workloads.requests import (
     ALL_KEYS,
     MOD_REVISION,
     VALUE,

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdkit.sim.nemesis import Nemesis
-from etcdkit.sim.settings import TROUBLES
+from sim.faults.nemesis import Nemesis
+from sim.settings import TROUBLES
 from tests.unit.sim.worlds import CALM, make_cluster, wait_for_leader
 
 SIGNS = {

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from etcdkit.pb.raft_values import Entry, Message, Snapshot
 from etcdkit.raft.constants import MSG_APP, MSG_PROP, MSG_SNAP
-from etcdkit.sim.backend import Tables
-from etcdkit.sim.clock import Schedule
-from etcdkit.sim.network import Network, copy_message, describe
-from etcdkit.sim.settings import Settings
-from etcdkit.sim.trace import Trace
+from sim.settings import Settings
+from sim.trace import Trace
+from sim.world.backend import Tables
+from sim.world.clock import Schedule
+from sim.world.network import Network, copy_message, describe
 from tests.unit.sim.worlds import CALM
 
 

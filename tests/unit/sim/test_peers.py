@@ -7,12 +7,12 @@ import random
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft.constants import MSG_APP, MSG_SNAP
 from etcdkit.server.snapshot.export_stream import ExportStream
-from etcdkit.sim.backend_jobs import JobBackend
-from etcdkit.sim.clock import ProcessLoop, Schedule, as_any
-from etcdkit.sim.disk import Disk
-from etcdkit.sim.network import Network
-from etcdkit.sim.peers import EXTRA_AGE_SECONDS, VirtualPeers
-from etcdkit.sim.trace import Trace
+from sim.trace import Trace
+from sim.world.backend_jobs import JobBackend
+from sim.world.clock import ProcessLoop, Schedule, as_any
+from sim.world.disk import Disk
+from sim.world.network import Network
+from sim.world.peers import EXTRA_AGE_SECONDS, VirtualPeers
 from tests.unit.sim.worlds import CALM
 
 

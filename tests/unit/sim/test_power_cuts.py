@@ -5,10 +5,10 @@ from __future__ import annotations
 import random
 
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
-from etcdkit.sim.disk import Disk, fresh_disk
-from etcdkit.sim.faults import NO_FAULTS
-from etcdkit.sim.wal import VirtualWal
 from etcdkit.storage.wal import WalBatch
+from sim.faults.planted import NO_FAULTS
+from sim.world.disk import Disk, fresh_disk
+from sim.world.wal import VirtualWal
 
 HISTORIES = 200
 WRITES = 40

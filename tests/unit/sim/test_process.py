@@ -8,10 +8,10 @@ import pytest
 
 from etcdkit.base.invariant import LogRefused
 from etcdkit.pb.raft_values import Entry, HardState
-from etcdkit.sim.cluster import SimulatedCluster
-from etcdkit.sim.disk import fresh_disk
-from etcdkit.sim.process import SimulatedProcess
-from etcdkit.sim.requests import Put, Renew
+from sim.workloads.requests import Put, Renew
+from sim.world.cluster import SimulatedCluster
+from sim.world.disk import fresh_disk
+from sim.world.process import SimulatedProcess
 from tests.unit.sim.worlds import CALM, Asker, make_cluster, wait_for_leader
 
 

@@ -5,7 +5,12 @@ from __future__ import annotations
 from etcdkit.base.errors import Compacted
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.sim.requests import (
+from etcdkit.state.apply.v2_requests import V2Answer
+from etcdkit.state.mvcc.answer import Answer
+from etcdkit.state.request import proposal as kinds
+from etcdkit.state.v2store import V2Error, V2Store
+from etcdkit.state.v2store.requests import apply_request
+from sim.workloads.requests import (
     ALL_KEYS,
     VALUE,
     Compact,
@@ -19,11 +24,6 @@ from etcdkit.sim.requests import (
     to_proposal,
     to_request_v2,
 )
-from etcdkit.state.apply.v2_requests import V2Answer
-from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.request import proposal as kinds
-from etcdkit.state.v2store import V2Error, V2Store
-from etcdkit.state.v2store.requests import apply_request
 
 KV = KeyValue(key=b"k", value=b"v", create_revision=2, mod_revision=3, version=2)
 

@@ -6,11 +6,11 @@ import pytest
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ConfState, Entry
-from etcdkit.sim.rules.attempts import ANY_TERM, Attempts
-from etcdkit.sim.rules.configurations import Configurations, do_quorums_overlap, is_quorum
-from etcdkit.sim.rules.logs import LeaderLogs
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change
+from sim.checks.rules.attempts import ANY_TERM, Attempts
+from sim.checks.rules.configurations import Configurations, do_quorums_overlap, is_quorum
+from sim.checks.rules.logs import LeaderLogs
 
 GROUPS = [frozenset(each) for size in range(1, 6) for each in combinations(range(5), size)]
 

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from etcdkit.sim.cluster import SimulatedCluster
-from etcdkit.sim.faults import Faults
-from etcdkit.sim.run import Fault, Run, run_seed
-from etcdkit.sim.settings import CRASH
+from sim.faults.planted import Faults
+from sim.runs.cluster import Fault, Run, run_seed
+from sim.settings import CRASH
+from sim.world.cluster import SimulatedCluster
 from tests.unit.sim.worlds import CALM
 
 SHORT = replace(CALM, chaos_seconds=3.0)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.sim.runner import run_seeds
+from sim.runner import run_seeds
 
 
 def test_two_processes_find_what_one_finds() -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import random
 
-from etcdkit.sim.segment_file import SegmentFile
 from etcdkit.storage.wal.names import SegmentName
 from etcdkit.storage.wal.record import ENTRY, encode_frame
+from sim.world.segment_file import SegmentFile
 
 SECTOR = 512
 

@@ -8,10 +8,10 @@ import pytest
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import Entry
-from etcdkit.sim.applier import ReportingApplier
-from etcdkit.sim.requests import Delete, Put, Txn
-from etcdkit.sim.server import FailedMember
 from etcdkit.state.apply.applier import Result
+from sim.workloads.requests import Delete, Put, Txn
+from sim.world.applier import ReportingApplier
+from sim.world.server import FailedMember
 from tests.unit.sim.worlds import CALM, Asker, make_cluster, wait_for_leader
 
 

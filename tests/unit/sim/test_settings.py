@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 
-from etcdkit.sim.settings import TROUBLES, choose_settings
+from sim.settings import TROUBLES, choose_settings
 
 
 def test_the_seed_decides() -> None:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdkit.sim.clock import Schedule
-from etcdkit.sim.trace import Trace
+from sim.trace import Trace
+from sim.world.clock import Schedule
 
 
 def test_columns_and_counts() -> None:

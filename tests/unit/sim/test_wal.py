@@ -8,11 +8,11 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Snapshot
 from etcdkit.server.consensus.effects import Write
 from etcdkit.server.snapshot.install import encode_install
-from etcdkit.sim.clock import ProcessKilled, as_any
-from etcdkit.sim.disk import SEGMENT_BYTES, fresh_disk
-from etcdkit.sim.faults import NO_FAULTS
-from etcdkit.sim.wal import VirtualWal
 from etcdkit.storage.wal import WalSnapshot
+from sim.faults.planted import NO_FAULTS
+from sim.world.clock import ProcessKilled, as_any
+from sim.world.disk import SEGMENT_BYTES, fresh_disk
+from sim.world.wal import VirtualWal
 from tests.unit.sim.test_disk import entries_on, make_disk, make_wal
 
 

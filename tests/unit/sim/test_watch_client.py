@@ -8,12 +8,12 @@ from dataclasses import replace
 import pytest
 
 from etcdkit.pb import kv_pb2, rpc_pb2
-from etcdkit.sim.clock import Schedule
-from etcdkit.sim.model import Model
-from etcdkit.sim.requests import Compact, Delete, Put, Txn
-from etcdkit.sim.trace import Trace
-from etcdkit.sim.watch_client import WatchClient
-from etcdkit.sim.watch_record import Event, Told, WatchRecord
+from sim.checks.model import Model
+from sim.checks.watch_record import Event, Told, WatchRecord
+from sim.trace import Trace
+from sim.workloads.requests import Compact, Delete, Put, Txn
+from sim.workloads.watch_client import WatchClient
+from sim.world.clock import Schedule
 from tests.unit.sim.worlds import CALM
 
 

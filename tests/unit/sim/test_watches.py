@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from etcdkit.pb import rpc_pb2
-from etcdkit.sim.cluster import SimulatedCluster
-from etcdkit.sim.process import SimulatedProcess
-from etcdkit.sim.requests import ALL_KEYS, Put
-from etcdkit.sim.watches import WatchStreams
+from sim.workloads.requests import ALL_KEYS, Put
+from sim.world.cluster import SimulatedCluster
+from sim.world.process import SimulatedProcess
+from sim.world.watches import WatchStreams
 from tests.unit.sim.worlds import Asker, make_cluster, wait_for_leader
 
 Seen = list[tuple[int, int]]  # (stream, revision of an event)

@@ -5,14 +5,14 @@ from __future__ import annotations
 import random
 from dataclasses import replace
 
-from etcdkit.sim.clock import Schedule
-from etcdkit.sim.cluster import SimulatedCluster
-from etcdkit.sim.faults import NO_FAULTS
-from etcdkit.sim.requests import OK, ClientOperation, Request, read_answer
-from etcdkit.sim.settings import Settings, choose_settings
-from etcdkit.sim.trace import Trace
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
+from sim.faults.planted import NO_FAULTS
+from sim.settings import Settings, choose_settings
+from sim.trace import Trace
+from sim.workloads.requests import OK, ClientOperation, Request, read_answer
+from sim.world.clock import Schedule
+from sim.world.cluster import SimulatedCluster
 
 CALM: Settings = replace(
     choose_settings(random.Random(1)),

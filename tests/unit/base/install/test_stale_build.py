@@ -56,14 +56,14 @@ def test_member_and_simulator_warn_and_etcdctl_does_not(tmp_path: Path) -> None:
 
     def errors_of(*command: str) -> list[str]:
         environment = {**os.environ, "PYTHONPATH": str(tmp_path / "src"), "ETCDCTL_API": "3"}
-        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
+        done = subprocess.run(command, cwd=REPOSITORY, env=environment, capture_output=True, text=True, check=True)
         return done.stderr.splitlines()
 
     warning = ["warning: src/etcdkit/raft/log.py changed after it was compiled; its old code runs until `make dev`"]
     assert errors_of(str(ours_binary("etcd")), "--version") == warning
     assert errors_of(sys.executable, "-m", "etcdkit", "--version") == warning
     # Two processes of its own, which say nothing more.
-    assert errors_of(sys.executable, "-m", "etcdkit.sim", "--seeds=1", "--processes=2") == warning
+    assert errors_of(sys.executable, "-m", "sim", "--seeds=1", "--processes=2") == warning
     assert errors_of(str(ours_binary("etcdctl")), "version") == []
 
 

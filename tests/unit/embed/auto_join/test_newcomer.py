@@ -10,11 +10,11 @@ from dataclasses import replace
 import pytest
 
 from etcdkit.embed.auto_join.newcomer import Newcomer
-from etcdkit.sim.auto_join import TOKEN, TWIN, AutoJoinCluster
-from etcdkit.sim.clock import Schedule
-from etcdkit.sim.faults import NO_FAULTS
-from etcdkit.sim.machine import VirtualClusterClient, peer_url
-from etcdkit.sim.trace import Trace
+from sim.faults.planted import NO_FAULTS
+from sim.trace import Trace
+from sim.world.auto_join import TOKEN, TWIN, AutoJoinCluster
+from sim.world.clock import Schedule
+from sim.world.machine import VirtualClusterClient, peer_url
 from tests.unit.sim.worlds import CALM
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdkit.sim.requests import Put
+from sim.workloads.requests import Put
 from tests.unit.sim.worlds import CALM, CLUSTERS, Asker, make_cluster, wait_for_leader
 
 # Syncs take 5 ms.

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from etcdkit.server.membership.url_race import UrlRace
-from etcdkit.sim.clock import ProcessLoop, Schedule
+from sim.world.clock import ProcessLoop, Schedule
 
 DEAD = 1000
 

@@ -6,9 +6,9 @@ import inspect
 
 import pytest
 
-from etcdkit.sim.backend import VirtualBackend
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.bucket_store import BucketStore
+from sim.world.backend import VirtualBackend
 
 NAMES = [name for name in vars(BucketStore) if not name.startswith("_")]
 

@@ -1,1 +1,0 @@
-"""Deterministic simulator: a cluster on virtual time, network and disks (docs/internals/simulator.md)."""
