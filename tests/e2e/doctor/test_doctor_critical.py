@@ -251,7 +251,7 @@ def restore_from_directory(operator, advice, chosen):
 
 
 def restore_all(operator, advice, **source):
-    says(advice, "move its data directory aside", "any --wal-dir", "with its --wal-dir", "the member's user", "start")
+    says(advice, "move its data directory aside", "any --wal-dir", "and its --wal-dir", "the member's user", "start")
     for member in operator.members:
         member.kill()
         move_aside(member)
