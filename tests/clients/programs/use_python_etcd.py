@@ -144,13 +144,16 @@ def users(client: Any) -> None:
     say_error("read", user.read)
     auth = etcd.auth.Auth(client)
     say("off", auth.active)
+    guest = etcd.auth.EtcdRole(client, "guest")
+    guest.acls = {"/*": "RW"}  # as upstream would create it; ours would have no keys
+    guest.write()
     auth.active = True
     guest = etcd.auth.EtcdRole(as_user(client, "root", "rootpw"), "guest")
     guest.read()
-    guest.revoke("/*", "RW")  # only upstream has granted them
-    guest.write()
     guest.read()
     say("guest", sorted(guest.acls.items()))
+    guest.revoke("/*", "RW")
+    guest.write()
     for name, password in (("user", "pw"), ("user", "other"), ("nobody", "pw"), ("", "")):
         say(f"as {name} {password}")
         say_rights(as_user(client, name, password))
