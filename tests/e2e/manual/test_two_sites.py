@@ -73,9 +73,10 @@ def wait_for_roles(client, voters, learners, *names):
 
 
 def read_lag(machines):
-    """With the usual timeout, because doctor waits that long for a standby that is cut off."""
+    """With short timeouts, because doctor waits that long for a standby that is cut off."""
     [([name], text)] = read_steps(LAG)
-    return machines[name].retry(f"ETCDCTL_COMMAND_TIMEOUT=5s {text.strip()} | grep '[0-9]'").split()[-1]
+    timeouts = "ETCDCTL_COMMAND_TIMEOUT=5s ETCDCTL_DIAL_TIMEOUT=5s"
+    return machines[name].retry(f"{timeouts} {text.strip()} | grep '[0-9]'").split()[-1]
 
 
 def wait_for_standby(machines):
