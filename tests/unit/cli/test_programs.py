@@ -28,7 +28,7 @@ get a --write-out=json
 put b 1 --ttl=100
 ls
 export
-import
+import keys.jsonl
 txn
 del a
 lease grant 100
@@ -151,7 +151,8 @@ def test_all_commands_can_be_imported_with_protobuf_alone(run: Run) -> None:
     assert (done.returncode, done.stdout) == (0, ""), done.stderr
 
 
-def test_etcdctl_works_with_protobuf_alone(run: Run, member: EtcdProcess) -> None:
+def test_etcdctl_works_with_protobuf_alone(run: Run, member: EtcdProcess, tmp_path: Path) -> None:
+    (tmp_path / "keys.jsonl").write_text('{"key": "c", "value": "1"}\n')
     code = "from etcdkit.cli.etcdctl.main import main; raise SystemExit(main())"
     variables = {"ETCDCTL_ENDPOINTS": member.client_url}
     for words in COMMANDS.strip().splitlines():

@@ -16,9 +16,8 @@ from typing import Final
 from etcdkit.api.v3.local import LocalMethods
 from etcdkit.api.v3.queue_calls import WaiterCalls, local_queue, waiting_queue
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream, unary_that_waits
-from etcdkit.base.errors import UNKNOWN, AuthError, EtcdError, LeaseNotFound, NoLeader, Stopped
+from etcdkit.base.errors import UNKNOWN, AuthError, EtcdError, LeaseNotFound, NoLeader, Stopped, classes_with_text
 from etcdkit.base.loop.tasks import TaskOwner
-from etcdkit.client.core.failure import find_class, status_text
 from etcdkit.client.rpc.queue import Place, Queue
 from etcdkit.client.rpc.request import compare, put_request, txn_request
 from etcdkit.pb import rpc_pb2, v3election_pb2
@@ -102,7 +101,7 @@ class ElectionApi:
             raise
         except EtcdError as error:
             # Each new leader needs another read and another watch, for which the token may be too old.
-            if calls.was_answered and issubclass(find_class(status_text(error.text)) or EtcdError, AuthError):
+            if calls.was_answered and error.text.endswith(tuple(kind.text for kind in classes_with_text(AuthError))):
                 raise AccessWithdrawn from None
         finally:
             self._observers.pop(waiting, None)

@@ -235,9 +235,15 @@ def test_an_ignored_key_that_costs_no_setting_about_access_only_warns(read, text
     assert (config, len(warnings)) == (Config(cert_file="a"), 1)
 
 
-@pytest.mark.parametrize("content", [{f"key{number}": 1 for number in range(1001)}, "{a: &x {b: *x, c: *x}}"], ids=type)
-def test_unknown_keys_are_limited(read, content):
-    with pytest.raises(ConfigError, match="more than 1000 unknown keys"):
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        ({f"key{number}": 1 for number in range(1001)}, "more than 1000 unknown keys"),
+        ("{a: &x {b: *x, c: *x}}", "anchor 'x' value contains itself"),
+    ],
+)
+def test_unknown_keys_are_limited(read, content, message):
+    with pytest.raises(ConfigError, match=message):
         read(content)
 
 
