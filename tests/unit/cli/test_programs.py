@@ -152,7 +152,7 @@ def test_all_commands_can_be_imported_with_protobuf_alone(run: Run) -> None:
 
 
 def test_etcdctl_works_with_protobuf_alone(run: Run, member: EtcdProcess, tmp_path: Path) -> None:
-    (tmp_path / "keys.jsonl").write_text('{"key": "c", "value": "1"}\n')
+    (tmp_path / "keys.jsonl").write_text('{"key": "Yw==", "value": "MQ=="}\n')
     code = "from etcdkit.cli.etcdctl.main import main; raise SystemExit(main())"
     variables = {"ETCDCTL_ENDPOINTS": member.client_url}
     for words in COMMANDS.strip().splitlines():
