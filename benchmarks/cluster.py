@@ -22,7 +22,7 @@ from benchmarks.relay import relay
 from benchmarks.requests import H2loadReads, H2loadWrites
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, asking, check_equal
 from etcdkit.pb import rpc_pb2
-from etcdkit.testing.ports import free_port
+from etcdkit.throwaway.ports import free_port
 
 NAMES: Final = ("a", "b", "c", "d", "e")
 # The pause between two checks of the members.

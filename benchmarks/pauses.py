@@ -28,7 +28,7 @@ from benchmarks.stores import PUTS_PER_TXN, load_keys
 from etcdkit import Client
 from etcdkit.base.errors import Timeout
 from etcdkit.pb import rpc_pb2
-from etcdkit.testing.ports import free_port
+from etcdkit.throwaway.ports import free_port
 from etcdkit.transport.grpc.blocking import BlockingChannel
 
 # Five million keys with two revisions each need more than the default of 2 GiB.

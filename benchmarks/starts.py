@@ -21,7 +21,7 @@ from benchmarks.real import cost_row
 from benchmarks.scenario import CHECK_SECONDS_MAX, Sample, Workbench
 from benchmarks.turns import Turn
 from etcdkit.base.errors import EtcdError
-from etcdkit.testing.ports import free_port
+from etcdkit.throwaway.ports import free_port
 
 GETS: Final = 5
 

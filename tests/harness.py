@@ -25,9 +25,8 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
-from etcdkit.testing.launcher import OURS
-from etcdkit.testing.ports import free_port as free_port  # for tests, which import it from here
-from etcdkit.testing.process import Process
+from etcdkit.throwaway.ports import free_port as free_port  # for tests, which import it from here
+from etcdkit.throwaway.process import OURS, Process
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 

@@ -30,4 +30,4 @@ jobs:
           .venv/bin/pip install '.[test]'
       - run: >-
           .venv/bin/python -m pytest tests/unit/base/host/test_system.py
-          tests/unit/testing/test_{cluster,member,process,server}.py
+          tests/unit/throwaway/test_{cluster,member,process,server}.py

@@ -15,7 +15,7 @@ from benchmarks.member import Contender, member_command
 from benchmarks.process import BenchError, end_process, start_process
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
-from etcdkit.testing.ports import free_port
+from etcdkit.throwaway.ports import free_port
 from etcdkit.transport.grpc.blocking import BlockingChannel
 
 # No step takes longer, not even at 16 GB.

@@ -232,7 +232,7 @@ def __getattr__(name: str) -> object:
         return import_module(f"{__name__}.base.version").RELEASE
     if name not in _PLACES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    if name == "Etcd" and (advice := import_module(f"{__name__}.cli.programs").advice_before("etcdkit.Etcd")):
+    if name == "Etcd" and (advice := import_module(f"{__name__}.embed.libraries").advice_before("etcdkit.Etcd")):
         raise ModuleNotFoundError(advice)
     return getattr(import_module(f"{__name__}.{_PLACES[name]}"), name)
 

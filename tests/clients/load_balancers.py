@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from etcdkit.testing.ports import free_port
+from etcdkit.throwaway.ports import free_port
 from tests.clients.machine import UNPACKED, need
 from tests.e2e.page_blocks import read_blocks
 from tests.patience import PATIENCE_SECONDS, wait_until

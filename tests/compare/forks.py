@@ -6,8 +6,16 @@ import subprocess
 import threading
 from pathlib import Path
 
-from etcdkit.testing.launcher import OURS
+from etcdkit.throwaway.process import OURS
 from tests.harness import ForkedEtcd, clean_environment
+
+# The launcher is no public name, so its package differs between releases.
+RUN_LAUNCHER = """
+import importlib, pathlib, sys, etcdkit
+package = pathlib.Path(etcdkit.__file__).parent
+[path] = package.rglob("launcher.py")
+importlib.import_module(".".join(path.relative_to(package.parent).with_suffix("").parts)).main(int(sys.argv[1]))
+"""
 
 
 class ReleaseLauncher:
@@ -16,8 +24,7 @@ class ReleaseLauncher:
     def __init__(self, programs, environment):
         ours, its = socket.socketpair()
         with ours, its:
-            code = f"from etcdkit.testing.launcher import main; main({its.fileno()})"
-            command = [programs / "python", "-P", "-c", code]
+            command = [programs / "python", "-P", "-c", RUN_LAUNCHER, str(its.fileno())]
             self._process = subprocess.Popen(command, pass_fds=[its.fileno()], env=clean_environment(environment))
             self._connection = ours.makefile("rw")
         self._lock = threading.Lock()

@@ -32,8 +32,8 @@ SERVICES = ("kv", "lease", "cluster", "maintenance", "auth")
 RETURNED = {
     "etcdkit.client.rpc.RpcClient.watch()": "etcdkit.client.rpc.watch:Watcher",
     "etcdkit.client.rpc.AsyncRpcClient.watch()": "etcdkit.client.rpc.aio_watch:AsyncWatcher",
-    "etcdkit.testing.EtcdCluster.members[]": "etcdkit.testing.cluster:ClusterMember",
-    "etcdkit.testing.EtcdServer.member": "etcdkit.testing.member:EtcdMember",
+    "etcdkit.testing.EtcdCluster.members[]": "etcdkit.throwaway.cluster:ClusterMember",
+    "etcdkit.testing.EtcdServer.member": "etcdkit.throwaway.member:EtcdMember",
 }
 # Not public: the ways into the inside of a member, and what it computes from its settings for itself.
 INSIDE = re.compile(r".*\.Etcd\.(node|server)|.*\.Config\.\w+ property")

@@ -14,8 +14,8 @@ import tempfile
 from pathlib import Path
 
 from etcdkit import Client
-from etcdkit.testing.access import enable_authentication
-from etcdkit.testing.certificates import Certificates
+from etcdkit.throwaway.access import enable_authentication
+from etcdkit.throwaway.certificates import Certificates
 
 
 def run_checks(etcd, python, folder):

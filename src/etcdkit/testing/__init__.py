@@ -10,9 +10,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from etcdkit.testing.cluster import EtcdCluster as EtcdCluster
-    from etcdkit.testing.link import Link as Link
-    from etcdkit.testing.server import EtcdServer as EtcdServer
+    from etcdkit.throwaway.cluster import EtcdCluster as EtcdCluster
+    from etcdkit.throwaway.link import Link as Link
+    from etcdkit.throwaway.server import EtcdServer as EtcdServer
 
 __all__ = ["EtcdCluster", "EtcdServer", "Link"]
 
@@ -23,15 +23,15 @@ def __dir__() -> list[str]:
 
 def __getattr__(name: str) -> object:
     if name == "EtcdServer":
-        from etcdkit.testing.server import EtcdServer
+        from etcdkit.throwaway.server import EtcdServer
 
         return EtcdServer
     if name == "EtcdCluster":
-        from etcdkit.testing.cluster import EtcdCluster
+        from etcdkit.throwaway.cluster import EtcdCluster
 
         return EtcdCluster
     if name == "Link":
-        from etcdkit.testing.link import Link
+        from etcdkit.throwaway.link import Link
 
         return Link
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

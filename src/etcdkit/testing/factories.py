@@ -24,9 +24,9 @@ from etcdkit.testing.failure_log import EMPTIED, logs_shown
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
     from etcdkit.client.sync.client import Client
-    from etcdkit.testing.access import Access
-    from etcdkit.testing.cluster import EtcdCluster
-    from etcdkit.testing.served import Served
+    from etcdkit.throwaway.access import Access
+    from etcdkit.throwaway.cluster import EtcdCluster
+    from etcdkit.throwaway.served import Served
 
 EXECUTABLE_OPTION: Final = "--etcd-exec"
 ENDPOINTS_OPTION: Final = "--etcd-endpoints"
@@ -48,7 +48,7 @@ def etcd_server(
     def server(request: pytest.FixtureRequest) -> Iterator[Access]:
         # Imported here, and below, because most test runs with this plugin installed do not use it.
         from etcdkit.testing.running import RunningEtcd
-        from etcdkit.testing.server import EtcdServer
+        from etcdkit.throwaway.server import EtcdServer
 
         endpoints = request.config.getoption(ENDPOINTS_OPTION)
         if endpoints and not (flags or tls or root_password):
@@ -66,7 +66,7 @@ def etcd_server(
 def _make(kind: type[AnyServed], request: pytest.FixtureRequest, **settings: Any) -> AnyServed:
     """Return an etcd that runs the program that `describe_program` names. Fail with one line if there is none."""
     from etcdkit.testing.installed import find_on_path, needs_another_etcd
-    from etcdkit.testing.served import NotInstalled
+    from etcdkit.throwaway.served import NotInstalled
 
     executable, alternative = request.config.getoption(EXECUTABLE_OPTION), ""
     if executable:  # a test may have changed the working directory
@@ -179,7 +179,7 @@ def etcd_cluster(
 
     @pytest.fixture(scope=scope)
     def cluster(request: pytest.FixtureRequest) -> Iterator[EtcdCluster]:
-        from etcdkit.testing.cluster import EtcdCluster
+        from etcdkit.throwaway.cluster import EtcdCluster
 
         settings = {"size": size, "flags": flags, "tls": tls, "root_password": root_password}
         with _make(EtcdCluster, request, **settings) as started, logs_shown(request.config, started):

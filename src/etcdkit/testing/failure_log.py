@@ -10,8 +10,8 @@ from weakref import WeakKeyDictionary
 import pytest
 
 if TYPE_CHECKING:
-    from etcdkit.testing.member import EtcdMember
-    from etcdkit.testing.served import Served
+    from etcdkit.throwaway.member import EtcdMember
+    from etcdkit.throwaway.served import Served
 
 # The end of a long log says most, and the test's own failure must stay in sight.
 LINES_MAX: Final = 40

@@ -11,7 +11,8 @@ import sys
 from dataclasses import dataclass
 from typing import Final
 
-from etcdkit.cli.programs import TRIED_VARIABLE, lacks_server_libraries, list_on_path
+from etcdkit.cli.programs import TRIED_VARIABLE, list_on_path
+from etcdkit.embed.libraries import lacks_server_libraries
 
 # Only ends a program that hangs.
 VERSION_SECONDS: Final = 60.0

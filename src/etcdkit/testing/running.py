@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from typing import Self
 
 from etcdkit.base.display.reprs import describe, without_passwords
-from etcdkit.testing.access import Access
-from etcdkit.testing.target import Target
+from etcdkit.throwaway.access import Access
+from etcdkit.throwaway.target import Target
 
 
 class NotEmpty(RuntimeError):

@@ -21,8 +21,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.go.urls import Url
 from etcdkit.cli.common.tls import client_context
 from etcdkit.client.tls import context_from_files
-from etcdkit.testing.launcher import OURS
-from etcdkit.testing.process import Process
+from etcdkit.throwaway.process import OURS, Process
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.channel import Channel
 from tests.certificate_table import IS_CA, RECIPES, Recipe, issue, prepare, trust

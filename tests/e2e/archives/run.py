@@ -23,8 +23,8 @@ from etcdkit.pb import kv_pb2
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import records
 from etcdkit.storage.schema.revisions import is_tombstone
-from etcdkit.testing.member import EtcdMember, describe
-from etcdkit.testing.program import Program
+from etcdkit.throwaway.member import EtcdMember, describe
+from etcdkit.throwaway.program import Program
 from tests.e2e.archives.archiver import Archiver, limit_files
 from tests.e2e.archives.model import Key, Life, now_ms
 from tests.patience import PATIENCE_SECONDS

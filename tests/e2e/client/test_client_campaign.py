@@ -38,7 +38,7 @@ import pytest
 
 from etcdkit import AsyncClient, Client, EtcdError, LeaseNotFound, Restored, put
 from etcdkit.testing import EtcdCluster, EtcdServer
-from etcdkit.testing.member import describe
+from etcdkit.throwaway.member import describe
 from tests.client_halves import block, done
 from tests.clients.load_balancers import running_balancer
 from tests.clients.machine import go_etcd

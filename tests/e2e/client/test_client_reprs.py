@@ -8,7 +8,7 @@ import pytest
 import etcdkit
 from etcdkit import Config, delete, get, mod, put, testing, value
 from etcdkit.client import rpc
-from etcdkit.testing.target import Target
+from etcdkit.throwaway.target import Target
 from tests.client_halves import HALVES, block, done, in_loop
 from tests.patience import PATIENCE_SECONDS
 

@@ -9,7 +9,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError, MemberNotFound, TooManyLearners
 from etcdkit.base.ids import compute_member_id
-from etcdkit.testing.ports import free_port
+from etcdkit.throwaway.ports import free_port
 from tests.e2e.doctor.test_doctor import PATIENT, only
 from tests.e2e.repairs import REBUILT, put_keys, start_cluster, truncate_store
 from tests.ours import ours_binary

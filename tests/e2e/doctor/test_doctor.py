@@ -26,8 +26,8 @@ from etcdkit.base.errors import NoSpace
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer
-from etcdkit.testing.ports import free_port
-from etcdkit.testing.target import Target
+from etcdkit.throwaway.ports import free_port
+from etcdkit.throwaway.target import Target
 from tests.certificates import Authority
 from tests.clients.machine import go_etcd
 from tests.e2e.diverged_store import replace_in_store

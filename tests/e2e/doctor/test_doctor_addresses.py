@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcdkit import Client, admin
 from etcdkit.admin.doctor import diagnosis
 from etcdkit.testing import EtcdCluster, EtcdServer
-from etcdkit.testing.target import Target
+from etcdkit.throwaway.target import Target
 from tests.e2e.client.test_shared_client_url import verdict_of_etcdctl
 from tests.e2e.doctor.test_doctor import PATIENT, SPEED, ctl, executable, grpc_proxy, only, put_many, report  # noqa: F401
 from tests.e2e.doctor.test_doctor_advice import connect, examine, restart

@@ -19,7 +19,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer
-from etcdkit.testing.member import describe
+from etcdkit.throwaway.member import describe
 from tests.certificates import Authority
 from tests.e2e.diverged_store import replace_in_store
 from tests.e2e.doctor.test_doctor import PATIENT, ctl

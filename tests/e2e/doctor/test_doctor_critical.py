@@ -19,9 +19,9 @@ from etcdkit.base.errors import EtcdError, NoSpace
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster
-from etcdkit.testing.cluster import ClusterMember
-from etcdkit.testing.member import describe
-from etcdkit.testing.ports import free_port
+from etcdkit.throwaway.cluster import ClusterMember
+from etcdkit.throwaway.member import describe
+from etcdkit.throwaway.ports import free_port
 from tests.certificates import Authority
 from tests.e2e.client.test_shared_client_url import overview_of_etcdctl
 from tests.e2e.clusters.test_equal_member_ids import try_both_roles

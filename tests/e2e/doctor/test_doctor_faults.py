@@ -19,7 +19,7 @@ import pytest
 from etcdkit import admin
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
-from etcdkit.testing.member import describe
+from etcdkit.throwaway.member import describe
 from tests.e2e.doctor.test_doctor import PATIENT, ctl, mend, only, report
 from tests.e2e.slow_disk import hanging_disk
 from tests.ours import ours_binary

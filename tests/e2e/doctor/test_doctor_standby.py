@@ -11,8 +11,8 @@ from dataclasses import replace
 import pytest
 
 from etcdkit.testing import EtcdServer
-from etcdkit.testing.ports import free_port
-from etcdkit.testing.target import Target
+from etcdkit.throwaway.ports import free_port
+from etcdkit.throwaway.target import Target
 from tests.clients.machine import go_etcd
 from tests.e2e.doctor.test_doctor import PATIENT, ctl, is_complete, mend, only, report
 from tests.harness import start_etcd

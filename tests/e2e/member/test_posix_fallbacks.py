@@ -32,7 +32,7 @@ def test_the_fallbacks_are_forced():
 @pytest.mark.needs("lsof", "ps")
 def test_the_tests_of_the_fixtures_pass(tmp_path):
     """Those that start, pause, kill and cut off members."""
-    files = [f"tests/unit/testing/test_{name}.py" for name in ("cluster", "member", "process", "server")]
+    files = [f"tests/unit/throwaway/test_{name}.py" for name in ("cluster", "member", "process", "server")]
 
     done = run_like_macos(sys.executable, "-m", "pytest", "--assert=plain", f"--basetemp={tmp_path}", *files)
 

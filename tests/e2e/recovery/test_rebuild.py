@@ -7,7 +7,7 @@ from urllib.request import Request, urlopen
 import pytest
 
 from etcdkit.base.errors import TooManyLearners
-from etcdkit.testing.ports import free_port
+from etcdkit.throwaway.ports import free_port
 from tests.e2e.repairs import (
     GATE_OFF,
     REBUILT,

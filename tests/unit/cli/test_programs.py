@@ -15,7 +15,7 @@ import google.protobuf
 import pytest
 
 import etcdkit
-from etcdkit.cli.programs import INSTALL, SERVER_LIBRARIES, advice_for
+from etcdkit.embed.libraries import INSTALL, SERVER_LIBRARIES, advice_for
 from tests.harness import EtcdProcess, clean_environment, start_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS

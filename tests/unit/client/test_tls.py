@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives import serialization
 
 from etcdkit import Client
 from etcdkit.client.tls import default_context
-from etcdkit.testing.certificates import Certificates
+from etcdkit.throwaway.certificates import Certificates
 
 
 def test_every_version_of_python_accepts_what_go_accepts() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.etcd import Etcd
 from etcdkit.embed.settings.config import Config
-from etcdkit.testing.ports import HOST, free_port
+from etcdkit.throwaway.ports import HOST, free_port
 
 
 def test_the_hosts_access_log_is_neither_emptied_nor_written_to(tmp_path: Path, monkeypatch, caplog) -> None:

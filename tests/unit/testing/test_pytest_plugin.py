@@ -42,7 +42,7 @@ def test_the_plugin_costs_those_nothing_who_do_not_use_it() -> None:
 
 def test_pytest_compiles_no_module_of_ours() -> None:
     """It does so with all modules of a distribution that has a plugin, unless something prevents it."""
-    from etcdkit.testing import ports
+    from etcdkit.throwaway import ports
 
     assert isinstance(ports.__loader__, SourceFileLoader)
 

@@ -51,7 +51,7 @@ def run_command(arguments: Sequence[str]) -> int:
 
         return run_proxy(arguments)
     if len(arguments) > 1 and arguments[1] == "demo":
-        from etcdkit.testing.demo import run_demo
+        from etcdkit.cli.etcd.demo import run_demo
 
         return run_demo(arguments[2:])
     try:

@@ -42,7 +42,7 @@ def main() -> int:
     try:
         return _run_api(os.environ.pop(API_VARIABLE, ""))
     except ModuleNotFoundError as error:
-        from etcdkit.cli.programs import advice_for
+        from etcdkit.embed.libraries import advice_for
 
         print_error(f"Error: {advice_for(error)}\n")
         return ERROR

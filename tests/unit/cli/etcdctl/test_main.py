@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives import serialization
 
 from etcdkit import Client
 from etcdkit.testing import EtcdServer
-from etcdkit.testing.certificates import Certificates
+from etcdkit.throwaway.certificates import Certificates
 from tests.patience import PATIENCE_SECONDS
 
 

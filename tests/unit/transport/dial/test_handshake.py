@@ -13,7 +13,7 @@ import pytest
 
 from etcdkit import AsyncClient, Client
 from etcdkit.client.tls import default_context
-from etcdkit.testing.process import Process
+from etcdkit.throwaway.process import Process
 from etcdkit.transport.dial.aio_handshake import handshake
 from tests.certificates import Authority
 from tests.harness import free_port

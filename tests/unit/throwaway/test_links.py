@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from etcdkit.testing.links import Links
+from etcdkit.throwaway.links import Links
 from tests.patience import PATIENCE_SECONDS
 
 # A cut link is silent for ever; nothing that is broken takes so long on one machine.
@@ -80,7 +80,7 @@ def test_links_deliver_while_the_source_of_a_new_connection_is_looked_up(links, 
         a.sendall(b"1")
         with server.accept()[0] as b:
             links.cut("c")
-            monkeypatch.setattr("etcdkit.testing.links.find_port_owners", search)
+            monkeypatch.setattr("etcdkit.throwaway.links.find_port_owners", search)
             with connect(address) as new:
                 try:
                     new.sendall(b"2")

@@ -1,4 +1,4 @@
-"""A process that was started for tests, by the launcher of this process (see `launcher.py`)."""
+"""A process that was started for tests, by the launcher of this process (see `cli/etcd/launcher.py`)."""
 
 from __future__ import annotations
 
@@ -18,6 +18,8 @@ from typing import Any, Final
 
 from etcdkit.base.host.system import is_stopped
 
+# The command for a member of ours. Any other one is the path of a program.
+OURS: Final = "etcd"
 # The pause between two looks at a process.
 LOOK_SECONDS: Final = 0.005
 
@@ -86,7 +88,7 @@ class _Launcher:
             descriptor = its.fileno()
             # A session of its own: Ctrl-C ends the tests, and these end the members.
             self._process = subprocess.Popen(
-                [sys.executable, "-P", "-c", f"from etcdkit.testing.launcher import main; main({descriptor})"],
+                [sys.executable, "-P", "-c", f"from etcdkit.cli.etcd.launcher import main; main({descriptor})"],
                 pass_fds=[descriptor],
                 stdin=subprocess.DEVNULL,
                 start_new_session=True,

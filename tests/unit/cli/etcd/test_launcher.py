@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from etcdkit.testing.launcher import reserve_nothing
+from etcdkit.cli.etcd.launcher import reserve_nothing
 from tests.patience import PATIENCE_SECONDS
 
 
@@ -20,7 +20,7 @@ def test_settings_of_the_tests_do_not_reach_a_member(tmp_path: Path) -> None:
     with ours, its:
         ours.settimeout(PATIENCE_SECONDS)
         launcher = subprocess.Popen(
-            [sys.executable, "-c", f"from etcdkit.testing.launcher import main; main({its.fileno()})"],
+            [sys.executable, "-c", f"from etcdkit.cli.etcd.launcher import main; main({its.fileno()})"],
             pass_fds=[its.fileno()],
             env={**os.environ, "ETCD_NAME": "x", "NOTIFY_SOCKET": "/x", "OTHER": "1"},
         )
@@ -43,7 +43,7 @@ def test_members_end_if_the_tests_leave_an_answer_unread(tmp_path: Path) -> None
     with ours, its:
         ours.settimeout(PATIENCE_SECONDS)
         launcher = subprocess.Popen(
-            [sys.executable, "-c", f"from etcdkit.testing.launcher import main; main({its.fileno()})"],
+            [sys.executable, "-c", f"from etcdkit.cli.etcd.launcher import main; main({its.fileno()})"],
             pass_fds=[its.fileno()],
         )
         its.close()

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from etcdkit.testing.certificates import Certificates
-from etcdkit.testing.launcher import OURS
+from etcdkit.throwaway.certificates import Certificates
+from etcdkit.throwaway.process import OURS
 
 # Files of a test need not survive a power failure, and a process that is killed loses nothing that it has written.
 _OUR_FLAGS: Final = ("--unsafe-no-fsync",)

@@ -16,8 +16,8 @@ import time
 from collections.abc import Sequence
 from typing import Final
 
-from etcdkit.testing.cluster import EtcdCluster
-from etcdkit.testing.member import EtcdMember, NotStarted
+from etcdkit.throwaway.cluster import EtcdCluster
+from etcdkit.throwaway.member import EtcdMember, NotStarted
 
 MEMBERS_DEFAULT: Final = 3
 # With a line for each member, the introduction has about 15 lines.

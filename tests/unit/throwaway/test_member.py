@@ -9,8 +9,8 @@ import pytest
 
 from etcdkit import EtcdError
 from etcdkit.testing import EtcdServer
-from etcdkit.testing.member import PORT_TAKEN, EtcdMember, NotStarted, describe
-from etcdkit.testing.program import Program
+from etcdkit.throwaway.member import PORT_TAKEN, EtcdMember, NotStarted, describe
+from etcdkit.throwaway.program import Program
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final, Self
 
 from etcdkit.base.display.reprs import describe
-from etcdkit.testing.links import Links
+from etcdkit.throwaway.links import Links
 
 _SERVER: Final = "server"
 

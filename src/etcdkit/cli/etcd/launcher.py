@@ -1,6 +1,6 @@
 """The launcher: starts members for tests in a tenth of a second of CPU, because it has imported etcd before it forks.
 
-It is a process of its own, one for each process that runs tests (`process.py` is the other end). It reads requests, one
+It is a program of its own, which `throwaway/process.py` runs once for each process of tests. It reads requests, one
 JSON object per line, and answers each with one line:
 
     {"start": ["etcd", "--name=a", ...], "log": "/tmp/x/a.log", "is_small": true}    -> {"pid": 4711}
@@ -31,7 +31,8 @@ import sys
 from collections.abc import Sequence
 from typing import Any, Final, NoReturn
 
-OURS: Final = "etcd"
+from etcdkit.throwaway.process import OURS
+
 # All that a member imports while it starts.
 _MODULES: Final = (
     "etcdkit.cli.etcd.main",

@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.testing.links import Links
-from etcdkit.testing.member import START_SECONDS_MAX, EtcdMember, describe
-from etcdkit.testing.process import LOOK_SECONDS
-from etcdkit.testing.program import Program
-from etcdkit.testing.served import Served
+from etcdkit.throwaway.links import Links
+from etcdkit.throwaway.member import START_SECONDS_MAX, EtcdMember, describe
+from etcdkit.throwaway.process import LOOK_SECONDS
+from etcdkit.throwaway.program import Program
+from etcdkit.throwaway.served import Served
 
 # Otherwise a cluster takes a new member only after all have been connected for five seconds.
 _FLAGS: Final = ("--strict-reconfig-check=false",)

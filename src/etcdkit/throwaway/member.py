@@ -12,10 +12,10 @@ from typing import Final
 from etcdkit.base.display import reprs
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
 from etcdkit.base.host.system import find_port_owners, list_process_group
-from etcdkit.testing.ports import HOST, free_port
-from etcdkit.testing.process import LOOK_SECONDS, Process
-from etcdkit.testing.program import Program
-from etcdkit.testing.target import Target
+from etcdkit.throwaway.ports import HOST, free_port
+from etcdkit.throwaway.process import LOOK_SECONDS, Process
+from etcdkit.throwaway.program import Program
+from etcdkit.throwaway.target import Target
 
 # Only ends a start that hangs: on a busy machine it may take many times longer than usual.
 START_SECONDS_MAX: Final = 120.0

@@ -11,13 +11,13 @@ from typing import Final, Generic, Self, TypeVar
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.programs import advice_before
-from etcdkit.testing.access import ROOT, Access, enable_authentication
-from etcdkit.testing.certificates import Certificates
-from etcdkit.testing.member import PORT_TAKEN, EtcdMember, NotStarted
-from etcdkit.testing.program import Program
-from etcdkit.testing.target import Target
-from etcdkit.testing.v2_keys import delete_v2_keys
+from etcdkit.embed.libraries import advice_before
+from etcdkit.throwaway.access import ROOT, Access, enable_authentication
+from etcdkit.throwaway.certificates import Certificates
+from etcdkit.throwaway.member import PORT_TAKEN, EtcdMember, NotStarted
+from etcdkit.throwaway.program import Program
+from etcdkit.throwaway.target import Target
+from etcdkit.throwaway.v2_keys import delete_v2_keys
 
 START_ATTEMPTS_MAX: Final = 5
 

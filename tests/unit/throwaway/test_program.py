@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from etcdkit.testing.certificates import Certificates
-from etcdkit.testing.program import Program
+from etcdkit.throwaway.certificates import Certificates
+from etcdkit.throwaway.program import Program
 
 
 def test_another_etcd_gets_only_flags_that_every_etcd_knows() -> None:

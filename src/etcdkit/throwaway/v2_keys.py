@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.tls import default_context
-from etcdkit.testing.target import REQUEST_SECONDS, Target
+from etcdkit.throwaway.target import REQUEST_SECONDS, Target
 
 
 def delete_v2_keys(target: Target) -> None:

@@ -7,8 +7,8 @@ import socket
 
 import pytest
 
-from etcdkit.testing import ports
-from etcdkit.testing.ports import HOST, free_port
+from etcdkit.throwaway import ports
+from etcdkit.throwaway.ports import HOST, free_port
 
 
 def test_nobody_has_the_port_and_the_kernel_gives_it_to_nobody() -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.testing.process import Process
+from etcdkit.throwaway.process import Process
 from tests.patience import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.needs("ps")
@@ -54,7 +54,7 @@ def test_a_process_stands_still_until_it_is_resumed(tmp_path: Path) -> None:
 SCRIPT = """
 import os, signal, sys
 from pathlib import Path
-from etcdkit.testing.process import Process
+from etcdkit.throwaway.process import Process
 print(Process(["/bin/sleep", "3600"], Path("/dev/null")).pid, flush=True)
 os.kill(os.getpid(), signal.SIGKILL)
 """
@@ -76,7 +76,7 @@ def test_no_process_outlives_the_tests() -> None:
 SIGNALED = """
 import os, signal, subprocess
 from pathlib import Path
-from etcdkit.testing.process import Process
+from etcdkit.throwaway.process import Process
 
 class Signaled(subprocess.Popen):
     def __init__(self, *arguments, **options):

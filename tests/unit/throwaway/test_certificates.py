@@ -5,7 +5,7 @@ from __future__ import annotations
 import ssl
 from pathlib import Path
 
-from etcdkit.testing.certificates import Certificates
+from etcdkit.throwaway.certificates import Certificates
 
 
 def test_the_files_fit_together(tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ from typing import Any, Final, TypeVar
 
 from etcdkit.base.host.system import find_port_owners
 from etcdkit.base.thread_pool import with_thread_pool
-from etcdkit.testing.ports import HOST
+from etcdkit.throwaway.ports import HOST
 
 READ_BYTES: Final = 64 * 1024
 

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdkit.testing.member import EtcdMember, describe
-from etcdkit.testing.program import Program
-from etcdkit.testing.served import Served
+from etcdkit.throwaway.member import EtcdMember, describe
+from etcdkit.throwaway.program import Program
+from etcdkit.throwaway.served import Served
 
 
 class EtcdServer(Served[EtcdMember]):

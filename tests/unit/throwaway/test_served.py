@@ -13,10 +13,11 @@ import pytest
 from etcdkit import Client, EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.testing import EtcdServer, member
-from etcdkit.testing.access import enable_authentication
-from etcdkit.testing.ports import HOST, free_port
-from etcdkit.testing.served import NotInstalled
+from etcdkit.testing import EtcdServer
+from etcdkit.throwaway import member
+from etcdkit.throwaway.access import enable_authentication
+from etcdkit.throwaway.ports import HOST, free_port
+from etcdkit.throwaway.served import NotInstalled
 from tests.patience import PATIENCE_SECONDS
 
 

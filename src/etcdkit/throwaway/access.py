@@ -12,7 +12,7 @@ from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.testing.target import Target
+from etcdkit.throwaway.target import Target
 
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
