@@ -53,7 +53,7 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
     expected, stored = recorded[name], archives.copy(release, tmp_path, path)
     version = name[:3] if name.startswith("3.") else "3.5"
     assert expected["keys"] != expected["old keys"] and expected["auth"] and expected["users"] == ["alice", "root"]
-    if name == "copied.etcd":  # --force-new-cluster would compact its history
+    if name == "copied.etcd":  # for --force-new-cluster, see the next test
         data_dir = tmp_path / "restored.etcd"
         utl("snapshot", "restore", stored, f"--data-dir={data_dir}", "--bump-revision=0")
     elif name.endswith(".etcd"):
@@ -82,15 +82,18 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
 
 
 @pytest.mark.parametrize("release", [release for release in STORED if "copied.etcd" in STORED[release]])
-def test_a_copy_is_forced_with_its_keys_and_a_bump(archives, tmp_path: Path, release: str) -> None:
+def test_a_copy_opens_with_force_new_cluster(archives, tmp_path: Path, release: str) -> None:
     expected, copied = read_expected(archives, release)["copied.etcd"], archives.copy(release, tmp_path, "copied.etcd")
     flags = [*FLAGS, OPEN_V2, "--force-new-cluster"]
 
     with start_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=copied, flags=flags, wait=False) as member:
         found = read_state(member)
 
-    assert found["revision"] == expected["revision"] + 1_000_000_000
-    assert all(found[part] == expected[part] for part in ("keys", "v2", "users", "auth", "alarms"))
+    if release == "etcdkit-0.1.0":  # its copy still lists the source's member, and dropping that bumps
+        assert found["revision"] == expected["revision"] + 1_000_000_000
+        assert all(found[part] == expected[part] for part in ("keys", "v2", "users", "auth", "alarms"))
+    else:
+        assert found == expected
 
 
 @pytest.mark.parametrize("name", ["killed.etcd", "3.7.etcd"])
