@@ -209,7 +209,7 @@ docs:                 ## the documentation site, into build/site
 	@tools/build_docs.sh
 
 screenshots: dev      ## renew the screenshots in docs/dashboard: 2 minutes
-	.venv/bin/python -m tests.screenshots
+	.venv/bin/python -m tests.e2e.dashboard.screenshots
 
 wheels:               ## the sources, a portable wheel, and a compiled one for each installed Python, into dist: minutes for each
 	@tools/build_wheels.sh

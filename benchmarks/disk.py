@@ -26,7 +26,7 @@ from benchmarks.secured import with_client_certificates
 from benchmarks.volumes import Written, counted_volume, read_written, write_back
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
-from tests.harness import read_page
+from tests.support.harness import read_page
 
 RATES: Final = (0, 5, 60)
 UNITS: Final = {"bytes": "kB/s", "writes": "writes/s", "flushes": "flushes/s"}

@@ -23,7 +23,7 @@ from typing import Final
 
 from benchmarks.access import OPEN, Access
 from benchmarks.process import BenchError, cpu_seconds_of, end_process, start_process
-from tests.harness import free_port, member_flags, read_page
+from tests.support.harness import free_port, member_flags, read_page
 
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 # tools/clients.sh unpacks it there.

@@ -11,7 +11,7 @@ from typing import Final
 from benchmarks.member import Contender, running_member
 from benchmarks.process import BenchError, clean_environment
 from benchmarks.scenario import Row, Sample, Workbench
-from tests.clients.environments import python_with_client
+from tests.support.environments import python_with_client
 
 PROGRAM: Final = Path(__file__).parent / "clients" / "python_calls.py"
 SECONDS_MAX: Final = 120.0

@@ -23,7 +23,7 @@ from benchmarks.member import Contender, Member, running_member
 from benchmarks.requests import H2loadReads, H2loadWrites
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, asking
 from etcdkit.pb import auth_pb2, rpc_pb2
-from tests.certificates import Authority
+from tests.support.certificates import Authority
 
 ROOT: Final = b"root"
 USER: Final = b"bench"

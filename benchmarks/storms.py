@@ -25,7 +25,7 @@ from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, askin
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.memory_limit import MemoryLimit, memory_limit
+from tests.support.memory_limit import MemoryLimit, memory_limit
 
 TOOL: Final = REPOSITORY / ".reference/benchmark/benchmark"
 LIMIT_MIB: Final = 512

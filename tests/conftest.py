@@ -10,8 +10,8 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import parts
-from tests.clients.machine import need_binding, need_compiler, need_namespaces, need_program
+from tests.support import parts
+from tests.support.machine import need_binding, need_compiler, need_namespaces, need_program
 from tools.compiled import Compiled
 
 # The same commit sees the same examples, unless ETCDKIT_NEW_EXAMPLES is set.

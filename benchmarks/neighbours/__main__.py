@@ -19,7 +19,7 @@ from benchmarks.neighbours.row_run import RowRun, RowVerdict
 from benchmarks.neighbours.rows import ROWS, select
 from benchmarks.process import BenchError, end_all
 from benchmarks.storms import LIMIT_MIB
-from tests.memory_limit import memory_limit
+from tests.support.memory_limit import memory_limit
 
 BUILD: Final = REPOSITORY / "build/neighbours"
 COLUMNS: Final = ("row", "worst wait", "peak MiB", "elections", "turn", "no core", "work", "took", "verdict")

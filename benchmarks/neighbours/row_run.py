@@ -25,8 +25,8 @@ from benchmarks.storms import LIMIT_MIB, limited_cluster
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.pauses import PAUSE_SECONDS, WAITING_FOR_CORE
-from tests.harness import free_port, read_page
-from tests.memory_limit import MemoryLimit, memory_limit
+from tests.support.harness import free_port, read_page
+from tests.support.memory_limit import MemoryLimit, memory_limit
 
 WAIT_SECONDS_MAX: Final = 2.0
 PREPARE_SECONDS_MAX: Final = 300.0

@@ -10,8 +10,8 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from tests.patience import wait_until
-from tests.small_disk import small_disk
+from tests.support.patience import wait_until
+from tests.support.small_disk import small_disk
 
 # A common cloud volume, with the read-ahead of RHEL's default tuning.
 READS_PER_SECOND: Final = 3_000

@@ -24,10 +24,10 @@ from typing import Any, Final
 import pytest
 import yaml
 
-from tests.clients.environments import python_environment
-from tests.clients.machine import DATABASE_USER, as_a_user, find_postgresql, need
-from tests.harness import clean_environment, free_port
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.environments import python_environment
+from tests.support.harness import clean_environment, free_port
+from tests.support.machine import DATABASE_USER, as_a_user, find_postgresql, need
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 SCOPE: Final = "demo"
 TTL_SECONDS: Final = 20

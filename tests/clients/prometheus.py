@@ -12,8 +12,8 @@ from urllib.parse import urlencode
 
 import yaml
 
-from tests.harness import clean_environment, free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import clean_environment, free_port
+from tests.support.patience import PATIENCE_SECONDS
 
 JOB: Final = "etcd"
 WAIT: Final = "2s"

@@ -8,13 +8,13 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from tests.clients.environments import node_environment
-from tests.clients.machine import find_program, lack, need
 from tests.clients.programs import telling
-from tests.compat.both import Both, run_on_both
-from tests.harness import EtcdProcess, clean_environment
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY
+from tests.support.compat.both import Both, run_on_both
+from tests.support.environments import node_environment
+from tests.support.harness import EtcdProcess, clean_environment
+from tests.support.machine import find_program, lack, need
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import REPOSITORY
 
 PROGRAMS: Final = Path(telling.__file__).parent
 

@@ -10,9 +10,9 @@ from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.pb.kv_pb2 import KeyValue
 from tests.clients.api_server import COMPACT_KEY, Compactor, Conflict, Page, Storage
-from tests.compat.both import run_on_both
-from tests.harness import EtcdProcess
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import run_on_both
+from tests.support.harness import EtcdProcess
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def told(pair: KeyValue | None) -> str:

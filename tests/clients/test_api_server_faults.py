@@ -8,9 +8,9 @@ from pathlib import Path
 from etcdkit.client.rpc.client import RpcClient
 from tests.clients.api_server import Storage
 from tests.clients.controllers import LAST, OBJECTS, Controller, Lister, Reflector, Rival, Worker, wait_steps
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 MEMBERS = 3
 STEPS_BETWEEN_FAULTS = 25

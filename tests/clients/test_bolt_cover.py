@@ -7,11 +7,11 @@ import pytest
 
 from etcdkit import Client
 from etcdkit.storage.backend.bolt_cover import REVISION
-from tests.clients.machine import GO_VERSIONS, build_go_program, go_etcd, released_etcd
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_directory
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.machine import GO_VERSIONS, build_go_program, go_etcd, released_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_directory
 
 DB = "member/snap/db"
 COMMANDS = [

@@ -19,12 +19,12 @@ import yaml
 from etcdkit.base.errors import UserEmpty
 from etcdkit.base.password_file import read_password
 from etcdkit.embed.settings.flags import parse_arguments
-from tests.certificates import Authority
-from tests.clients.helm import CHART, Refused, read_objects, render, run_helm
-from tests.harness import clean_environment, start_etcd
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import patient_client
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.certificates import Authority
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.hosts.helm import CHART, Refused, read_objects, render, run_helm
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import patient_client
+from tests.support.reference import REPOSITORY, reference_binary
 
 MANIFESTS = REPOSITORY / "contrib/kubernetes"
 PROGRAMS = Path(sys.executable).parent

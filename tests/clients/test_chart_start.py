@@ -10,11 +10,11 @@ from argparse import Namespace
 
 import pytest
 
-from tests.certificates import Authority
-from tests.clients.helm import CHART
 from tests.clients.test_chart import PROGRAMS
-from tests.harness import free_port, start_etcd
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.certificates import Authority
+from tests.support.harness import free_port, start_etcd
+from tests.support.hosts.helm import CHART
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 ETCD = PROGRAMS / "etcd"
 

@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.certificates import Authority
-from tests.clients.helm import CHART, render
-from tests.harness import free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.support.certificates import Authority
+from tests.support.harness import free_port, start_etcd
+from tests.support.hosts.helm import CHART, render
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 PATH = f"{Path(sys.executable).parent}:{os.defpath}"
 ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"

@@ -19,12 +19,12 @@ from typing import Final
 
 import pytest
 
-from tests.clients.environments import QUICK_INSTALL
-from tests.clients.installed import loopback, started
-from tests.clients.machine import NAMESPACE, as_a_user
-from tests.harness import clean_environment
-from tests.patience import INSTALL_SECONDS, PATIENCE_SECONDS
-from tests.reference import REPOSITORY
+from tests.support.environments import QUICK_INSTALL
+from tests.support.harness import clean_environment
+from tests.support.hosts.installed import loopback, started
+from tests.support.machine import NAMESPACE, as_a_user
+from tests.support.patience import INSTALL_SECONDS, PATIENCE_SECONDS
+from tests.support.reference import REPOSITORY
 
 CONTAINERFILE: Final = REPOSITORY / "contrib/Containerfile"
 SOURCE, PROGRAMS, STATE, LINKS = "/source", "/opt/etcdkit", "/var/lib/etcdkit", "/usr/local/bin"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.clients.machine import UNPACKED, need
 from tests.clients.running import run_program
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import UNPACKED, need
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 def find_etcdctl() -> Path | None:

@@ -17,7 +17,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.reference import REPOSITORY
+from tests.support.reference import REPOSITORY
 
 SOURCES = REPOSITORY / "contrib/container"
 UPSTREAM, STATE = "/var/lib/etcd", "/var/lib/etcdkit"

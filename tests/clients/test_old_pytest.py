@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from tests.clients.environments import python_environment
-from tests.patience import PATIENCE_SECONDS
+from tests.support.environments import python_environment
+from tests.support.patience import PATIENCE_SECONDS
 
 TESTS = """
 def test_without_etcd():

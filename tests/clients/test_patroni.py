@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from tests.clients.patroni_node import SCOPE, PatroniNode, Programs, database_folder, install_patroni
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 LEADS, FOLLOWS = ("leader", "running"), ("replica", "streaming")
 

@@ -10,13 +10,13 @@ import yaml
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.request import watch_request
-from tests.clients.machine import find_program, need
 from tests.clients.prometheus import Prometheus, hasten
 from tests.compat.monitoring.test_contrib import RULES, panel_expressions
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
-from tests.patient_client import patient_client
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import find_program, need
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
+from tests.support.patient_client import patient_client
 
 # They say that the machine is slow, which one full of tests may be.
 OF_SPEED = {f"Etcdkit{name}" for name in ("CallsSlow", "PeersSlow", "HeartbeatsLate", "DiskSyncSlow", "DiskCommitSlow")}

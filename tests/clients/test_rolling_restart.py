@@ -14,10 +14,10 @@ from contextlib import ExitStack
 import pytest
 
 from etcdkit import AsyncClient, Client
-from tests.clients.machine import build_go_program
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import build_go_program
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 ROUNDS = int(os.environ.get("ETCDKIT_RESTART_ROUNDS", "1"))
 PASSWORD = "secret"

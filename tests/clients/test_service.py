@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.installed import UNIT, loopback, read_unit, read_variables, started
-from tests.clients.machine import NAMESPACE, as_a_user
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.hosts.installed import UNIT, loopback, read_unit, read_variables, started
+from tests.support.machine import NAMESPACE, as_a_user
+from tests.support.ours import ours_binary
+from tests.support.reference import REPOSITORY, reference_binary
 
 # Where the unit expects the program, and its state: here they are elsewhere.
 PROGRAM, STATE = "/opt/etcdkit/bin/etcd", "/var/lib/etcd"

@@ -11,10 +11,10 @@ import pytest
 import yaml
 
 from etcdkit.base.version import RELEASE
-from tests.clients.environments import uv_folder
 from tests.clients.test_wheels import run
-from tests.e2e.page_blocks import read_blocks, shell_blocks
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.environments import uv_folder
+from tests.support.manual.page_blocks import read_blocks, shell_blocks
+from tests.support.reference import REPOSITORY, reference_binary
 
 PAGE = "docs/develop/testing.md"
 URL = "git+https://example.org/etcdkit.git"

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.environments import python_environment
-from tests.clients.machine import need
 from tests.clients.running import PROGRAMS, node_with, run_program, run_program_on_both
 from tests.compat.v2.test_v2_keys_real import find_etcd34
-from tests.ours import ours_binary
+from tests.support.environments import python_environment
+from tests.support.machine import need
+from tests.support.ours import ours_binary
 
 FLAGS = ("--enable-v2",)
 

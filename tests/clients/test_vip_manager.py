@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.installed import started
-from tests.clients.machine import find_program, need
-from tests.e2e.hosts import Hosts
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import clean_environment
+from tests.support.hosts.hosts import Hosts
+from tests.support.hosts.installed import started
+from tests.support.machine import find_program, need
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 ADDRESS = "192.168.10.50"
 LEADER_KEY = "/service/demo/leader"

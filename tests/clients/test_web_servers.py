@@ -18,11 +18,11 @@ from http.client import HTTPConnection
 import pytest
 
 from etcdkit.testing import factories
-from tests.clients.environments import python_environment
-from tests.clients.machine import find_program, need
-from tests.e2e.page_blocks import read_blocks
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY
+from tests.support.environments import python_environment
+from tests.support.machine import find_program, need
+from tests.support.manual.page_blocks import read_blocks
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY
 
 REQUIREMENTS = ("celery==5.7.0", "fastapi==0.170.9", "flask==3.1.3", "gunicorn==27.0.1", "httpx==0.28.1")
 tls_server = factories.etcd_server(tls=True, scope="module")

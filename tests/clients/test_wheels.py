@@ -18,10 +18,10 @@ from typing import Final
 
 import pytest
 
-from tests.clients.environments import QUICK_INSTALL, uv_folder
-from tests.clients.machine import need_binding
-from tests.patience import INSTALL_SECONDS
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.environments import QUICK_INSTALL, uv_folder
+from tests.support.machine import need_binding
+from tests.support.patience import INSTALL_SECONDS
+from tests.support.reference import REPOSITORY, reference_binary
 
 FOLDER: Final = os.environ.get("ETCDKIT_WHEELS", "")
 WHEELS: Final = sorted((REPOSITORY / FOLDER).glob("*-cp3*.whl")) if FOLDER else [None]

@@ -5,7 +5,7 @@ import sys
 
 from tests.compare.runner import JOBS_PER_CORE, compare_all, find_release
 from tests.compare.scenarios import SCENARIOS, select
-from tests.ours import ours_binary
+from tests.support.ours import ours_binary
 from tools import releases
 
 

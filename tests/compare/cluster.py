@@ -12,11 +12,11 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import compute_member_id
 from tests.compare.forks import ReleaseLauncher
 from tests.compare.verdict import Outcome
-from tests.e2e.clusters.board import TOKEN, Board
-from tests.e2e.clusters.links import PIECE_BYTES, ProxiedLinks
-from tests.e2e.slow_disk import changing_disk, hanging_disk, set_sync_ms
-from tests.harness import free_port
-from tests.harness_cluster import start_etcd_cluster
+from tests.support.faults.board import TOKEN, Board
+from tests.support.faults.links import PIECE_BYTES, ProxiedLinks
+from tests.support.faults.slow_disk import changing_disk, hanging_disk, set_sync_ms
+from tests.support.harness import free_port
+from tests.support.harness_cluster import start_etcd_cluster
 
 # Scenarios begin with this leader, so that a member's name means the same for both releases.
 LEADER = 0

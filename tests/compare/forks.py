@@ -7,7 +7,7 @@ import threading
 from pathlib import Path
 
 from etcdkit.throwaway.process import OURS
-from tests.harness import ForkedEtcd, clean_environment
+from tests.support.harness import ForkedEtcd, clean_environment
 
 # The launcher is no public name, so its package differs between releases.
 RUN_LAUNCHER = """

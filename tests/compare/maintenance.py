@@ -21,10 +21,10 @@ from tests import soak
 from tests.compare.cluster import LEADER, running_board, running_links
 from tests.compare.probes import AFTER, DURING, running_probes
 from tests.compare.verdict import NEVER
-from tests.e2e.repairs import wait_committed
-from tests.patience import PATIENCE_SECONDS, until
-from tests.small_disk import MIB
 from tests.soak.cluster import retry
+from tests.support.faults.repairs import wait_committed
+from tests.support.patience import PATIENCE_SECONDS, until
+from tests.support.small_disk import MIB
 
 # Free space, in multiples of the store. The manual asks for 1.33 before a defragmentation.
 ROOMS = {"much-room": None, "little-room": 1.45}

@@ -12,7 +12,7 @@ import pytest
 from tests.compare.cluster import Trial
 from tests.compare.scenarios import find_intended
 from tests.compare.verdict import INTENDED, NEVER, Round, judge
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 # Later rounds wait twice as long, to tell a slow recovery from none.
 LIMIT_SECONDS = 20

@@ -11,8 +11,8 @@ from pathlib import Path
 from random import Random
 
 from tests.compare.rounds import Release, compare
-from tests.harness import clean_environment
-from tests.reference import REPOSITORY
+from tests.support.harness import clean_environment
+from tests.support.reference import REPOSITORY
 
 # A scenario mostly waits.
 JOBS_PER_CORE = 2

@@ -11,8 +11,8 @@ from tests.compare.probes import STALLED
 from tests.compare.rounds import run_trial
 from tests.compare.scenarios import SCENARIOS
 from tests.compare.verdict import NEVER
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def play(name, folder):

@@ -18,10 +18,10 @@ from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
-from tests.clients.machine import go_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 # One attempt. What fails in this time is tried again, until PATIENCE_SECONDS are over.
 ATTEMPT_SECONDS = 10.0

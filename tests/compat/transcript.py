@@ -9,8 +9,8 @@ from typing import Any
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.compat.operations import Operation
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.operations import Operation
+from tests.support.patience import PATIENCE_SECONDS
 
 _RESPONSES: dict[bytes, Any] = {
     b"Range": pb.RangeResponse,

@@ -6,7 +6,7 @@ import random
 from typing import Final
 from urllib.parse import quote, urlencode
 
-from tests.compat.v2_http import Call
+from tests.support.compat.v2_http import Call
 
 NAMES: Final = ("a", "b", "c", "_d", "é x", "a+b", "%", "(d)")
 TRUE: Final = ("true", "1", "T")

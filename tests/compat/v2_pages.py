@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator
 from typing import Any, Final
 
-from tests.compat.v2_http import Call
+from tests.support.compat.v2_http import Call
 
 JSON_TYPE: Final = {"Content-Type": "application/json"}
 PATHS: Final = ("members", "members/", "members/x", "members/12", "machines", "stats/self", "stats/store")

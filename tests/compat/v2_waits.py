@@ -7,8 +7,8 @@ import random
 from typing import Final
 from urllib.parse import quote
 
-from tests.compat.v2_http import Call, V2Client, mask_times
 from tests.compat.v2_operations import NAMES
+from tests.support.compat.v2_http import Call, V2Client, mask_times
 
 # What each waiting client is told last.
 END: Final = "the end"

@@ -16,8 +16,8 @@ from typing import Final
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel, BlockingStream
-from tests.compat.both import Client, path_of
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import Client, path_of
+from tests.support.patience import PATIENCE_SECONDS
 
 KEYS: Final = [b"a", b"ab", b"b", b"c", b"c/1", b"c/2", b"d\x00", b"\xff"]
 RANGES: Final = [

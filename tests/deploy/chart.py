@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 import shlex
 
-from tests.clients.helm import need_helm
 from tests.deploy.image import IMAGE
 from tests.deploy.statefulset import StatefulSet
-from tests.e2e.page_blocks import shell_blocks
-from tests.patience import wait_until
-from tests.reference import REPOSITORY
+from tests.support.hosts.helm import need_helm
+from tests.support.manual.page_blocks import shell_blocks
+from tests.support.patience import wait_until
+from tests.support.reference import REPOSITORY
 
 PAGE = "docs/deploy/helm.md"
 ISSUE_CERTIFICATE, REPLACE_CERTIFICATE = shell_blocks(PAGE, "TLS")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from tests.reference import REPOSITORY
+from tests.support.reference import REPOSITORY
 
 # Compiled code would add minutes to each build. `make wheel-test` tests it.
 QUICK_BUILD = {"ETCDKIT_PURE": "1", "CFLAGS": "-O0"}

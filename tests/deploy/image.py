@@ -12,7 +12,7 @@ from pathlib import Path
 
 from tests.clients.test_container import CONTAINERFILE, instructions
 from tests.deploy.host import BUILD, provide, run
-from tests.reference import REPOSITORY
+from tests.support.reference import REPOSITORY
 
 IMAGE = "localhost/etcdkit:latest"
 # buildah's defaults may exceed the hard limits.

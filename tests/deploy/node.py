@@ -15,8 +15,8 @@ from pathlib import Path
 from tests.deploy.host import BUILD, provide
 from tests.deploy.image import build_image, build_pause_image
 from tests.deploy.sandbox import sandbox
-from tests.patience import wait_until
-from tests.reference import reference_binary
+from tests.support.patience import wait_until
+from tests.support.reference import reference_binary
 
 ADDRESS, POD_NETWORK, SERVICE_NETWORK = "10.50.0.1", "10.50.0.0/24", "10.51.0.0/24"
 API_ADDRESS = "10.51.0.1"  # of the Service `kubernetes`

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.deploy.host import run
-from tests.reference import REPOSITORY
+from tests.support.reference import REPOSITORY
 from tools.environment import create_release
 
 COMMIT = "5d71f522"

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.deploy.host import BUILD, run
-from tests.patience import wait_until
+from tests.support.patience import wait_until
 
 NAMESPACES = ("--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup")
 CGROUPS = Path("/sys/fs/cgroup")

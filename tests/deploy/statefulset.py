@@ -9,8 +9,8 @@ from itertools import pairwise
 from pathlib import Path
 
 from tests.deploy.image import IMAGE
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY
 
 MANIFESTS = REPOSITORY / "contrib/kubernetes"
 POD = "/spec/template/spec"

@@ -8,14 +8,14 @@ import time
 
 import pytest
 
-from tests.clients.helm import need_helm
 from tests.deploy.chart import PAGE, PASSWORD, REPLACE_CERTIFICATE, Release
 from tests.deploy.host import run
 from tests.deploy.node import running_node
 from tests.deploy.test_statefulset import REPLACE_VOLUME, update
-from tests.e2e.page_blocks import shell_blocks
-from tests.patience import wait_until
-from tests.reference import REPOSITORY
+from tests.support.hosts.helm import need_helm
+from tests.support.manual.page_blocks import shell_blocks
+from tests.support.patience import wait_until
+from tests.support.reference import REPOSITORY
 
 # A sync would turn to the advertised name, for which DNS can still have the address of a replaced pod.
 V2 = ("exec", "etcd-0", "--", "env", "ETCDCTL_API=2", "etcdctl", "--no-sync", "--timeout=1m", "--total-timeout=1m")

@@ -12,7 +12,7 @@ from tests.deploy.chart import PAGE
 from tests.deploy.test_chart import check_needs_password, node, release  # noqa: F401
 from tests.deploy.test_chart_moves import FUNCTIONS, PLANNED_RESTORE, read_json
 from tests.deploy.test_statefulset import REPLACE_VOLUME
-from tests.e2e.page_blocks import shell_blocks
+from tests.support.manual.page_blocks import shell_blocks
 
 # ruff: noqa: F811 (fixtures)
 RECOVER = "".join(shell_blocks(PAGE, "A lost quorum"))

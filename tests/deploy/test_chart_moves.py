@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.machine import go_etcd
 from tests.deploy.chart import PAGE, PASSWORD
 from tests.deploy.image import IMAGE
 from tests.deploy.released import extract_chart
 from tests.deploy.test_chart import V2, check_needs_password, node, release  # noqa: F401
 from tests.deploy.test_statefulset import update
-from tests.e2e.page_blocks import shell_blocks
+from tests.support.machine import go_etcd
+from tests.support.manual.page_blocks import shell_blocks
 
 # ruff: noqa: F811 (fixtures)
 RESTORE_FUNCTIONS, _ = shell_blocks(PAGE, "Restore")

@@ -11,7 +11,7 @@ import pytest
 
 from tests.deploy.host import run_isolated
 from tests.deploy.image import BUILDAH, LIMITS, build_image, buildah
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 FLAGS = ("--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://localhost:2379")
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 
 from tests.deploy.host import provide, run_isolated
-from tests.e2e.page_blocks import shell_blocks
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.manual.page_blocks import shell_blocks
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 DEFINE_REMOTES, SAVE, RESTORE = shell_blocks("docs/operate/backup.md", "Off-site backups")
 VARIABLES = {

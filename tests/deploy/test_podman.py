@@ -8,13 +8,13 @@ import shutil
 import pytest
 
 from etcdkit import Client
-from tests.clients.machine import go_etcd
 from tests.deploy.image import IMAGE, build_image
 from tests.deploy.released import install_programs
 from tests.deploy.sandbox import sandbox
-from tests.harness import start_etcd
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY
+from tests.support.harness import start_etcd
+from tests.support.machine import go_etcd
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY
 
 # The sandbox has no systemd, and podman's default limits may exceed the hard ones.
 SETTINGS = """

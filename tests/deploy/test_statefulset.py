@@ -10,7 +10,7 @@ import pytest
 
 from tests.deploy.node import running_node
 from tests.deploy.statefulset import MEMORY_MIB, StatefulSet
-from tests.e2e.page_blocks import shell_blocks
+from tests.support.manual.page_blocks import shell_blocks
 
 PAGE = "docs/deploy/statefulset.md"
 (UPDATE,) = shell_blocks(PAGE, "Update")

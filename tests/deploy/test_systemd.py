@@ -11,8 +11,8 @@ import pytest
 
 from tests.deploy.guest import booted, make_disks
 from tests.deploy.host import QUICK_BUILD, provide, run
-from tests.e2e.page_blocks import shell_blocks
-from tests.reference import REPOSITORY
+from tests.support.manual.page_blocks import shell_blocks
+from tests.support.reference import REPOSITORY
 
 PAGE = "docs/deploy/systemd.md"
 INSTALL_WHEEL, LINK, INSTALL_UNIT = shell_blocks(PAGE, "Install")
@@ -49,11 +49,16 @@ END
 """
 
 # The host may have cgroup v1, so the tests' own limit is tried in the guest, too.
-LIMIT_FILES = ("tests/memory_limit.py", "tests/patience.py", "benchmarks/children.py", "benchmarks/process.py")
+LIMIT_FILES = (
+    "tests/support/memory_limit.py",
+    "tests/support/patience.py",
+    "benchmarks/children.py",
+    "benchmarks/process.py",
+)
 EXCEED_LIMIT = """
 /opt/etcdkit/bin/python - <<END
 import subprocess
-from tests.memory_limit import memory_limit
+from tests.support.memory_limit import memory_limit
 
 with memory_limit(32 << 20) as limit:
     for size in ("8M", "64M"):

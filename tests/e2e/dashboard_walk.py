@@ -9,9 +9,9 @@ from pathlib import Path
 from urllib.parse import quote
 
 from etcdkit.client.rpc.client import RpcClient
-from tests.browser import Browser, Page
-from tests.dashboard_data import SCRIPT
-from tests.patience import PATIENCE_SECONDS
+from tests.support.browser import Browser, Page
+from tests.support.dashboard_data import SCRIPT
+from tests.support.patience import PATIENCE_SECONDS
 
 CONFIG = "/app/orders/config"
 

@@ -8,8 +8,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
-from tests.harness import clean_environment
-from tests.patience import wait_until
+from tests.support.harness import clean_environment
+from tests.support.patience import wait_until
 
 # etcdctl with shorter times. Usually it pings every 10 s at most, and renews a lease of 10 minutes every 200 s.
 HASTY_ETCDCTL: Final = """

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 
 from etcdkit import Client
-from tests.patience import wait_until
+from tests.support.patience import wait_until
 
 
 class FollowerThread(threading.Thread):

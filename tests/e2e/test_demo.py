@@ -11,11 +11,11 @@ from urllib.request import ProxyHandler, build_opener
 import pytest
 
 from etcdkit import Client, EtcdError
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import remove_member
-from tests.reference import REPOSITORY
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import remove_member
+from tests.support.reference import REPOSITORY
 
 
 class Demo:

@@ -10,10 +10,10 @@ import pytest
 from etcdkit import Client
 from etcdkit.transport.http2.choice import BINDING, VARIABLE, find_binding_fault
 from etcdkit.transport.http2.server import IMPLEMENTATION
-from tests.compat.proxies import running_proxy
-from tests.harness import clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.proxies import running_proxy
+from tests.support.harness import clean_environment, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 needs_binding = pytest.mark.skipif(bool(find_binding_fault()), reason="needs the binding to libnghttp2")
 

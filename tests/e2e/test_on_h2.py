@@ -7,8 +7,8 @@ import sys
 import pytest
 
 from etcdkit.transport.http2.server import IMPLEMENTATION
-from tests.patience import INSTALL_SECONDS
-from tests.reference import REPOSITORY
+from tests.support.patience import INSTALL_SECONDS
+from tests.support.reference import REPOSITORY
 
 pytestmark = pytest.mark.skipif(IMPLEMENTATION == "h2", reason="all tests run on h2 already")
 

@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import Client
+from tests.support.patience import PATIENCE_SECONDS
 
 
 class Ledger:

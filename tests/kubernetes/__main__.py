@@ -14,13 +14,13 @@ import tempfile
 import traceback
 from pathlib import Path
 
-from tests.clients.machine import has_namespaces
 from tests.kubernetes.control_plane import ControlPlane
 from tests.kubernetes.kubeadm import NODES, Kubeadm, run
 from tests.kubernetes.scenario import Scenario
 from tests.kubernetes.slow_list import restart_beside_slow_lists
-from tests.ours import ours_binary
-from tests.reference import REPOSITORY
+from tests.support.machine import has_namespaces
+from tests.support.ours import ours_binary
+from tests.support.reference import REPOSITORY
 
 ALONE = ("unshare", "--user", "--map-root-user", "--net", "--pid", "--mount-proc", "--fork", "--kill-child")
 

@@ -14,7 +14,7 @@ from urllib.parse import urlencode
 import yaml
 
 from tests.kubernetes.kubeadm import NODES
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 LOST_CONNECTION = (OSError, http.client.HTTPException)
 

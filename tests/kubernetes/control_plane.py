@@ -8,9 +8,9 @@ import subprocess
 from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
 
-from tests.harness import clean_environment
 from tests.kubernetes.api import Api, wait_for
 from tests.kubernetes.kubeadm import CONTROLLERS, NODES, run
+from tests.support.harness import clean_environment
 
 
 def sum_metric(text, name):

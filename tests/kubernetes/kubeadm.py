@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 import yaml
 
-from tests.harness import clean_environment
+from tests.support.harness import clean_environment
 
 CONTROLLERS = ("kube-controller-manager", "kube-scheduler")
 

@@ -15,8 +15,8 @@ from contextlib import ExitStack, closing
 from tests.kubernetes.api import wait_for
 from tests.kubernetes.kubeadm import NODES
 from tests.kubernetes.scenario import random_text
-from tests.memory_limit import memory_limit
-from tests.patience import PATIENCE_SECONDS
+from tests.support.memory_limit import memory_limit
+from tests.support.patience import PATIENCE_SECONDS
 
 LIMIT_BYTES = 512 << 20
 KEYS, VALUE_BYTES = 80, 500_000

@@ -7,8 +7,8 @@ from etcdkit.storage.bolt.pages import ELEMENT_BYTES, HEADER_BYTES, PAGE_BYTES_D
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.schema.revisions import decode_revision
-from tests.model.member_damage import SECTOR, overwrite
-from tests.unit.storage.stored import import_bolt
+from tests.support.faults.member_damage import SECTOR, overwrite
+from tests.support.storage.stored import import_bolt
 
 PAGE = PAGE_BYTES_DEFAULT
 

@@ -20,9 +20,10 @@ from etcdkit.server.repair import findings
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
-from tests.model import bolt_damage, member_damage
-from tests.model.member_damage import Damage
-from tests.model.member_history import (
+from tests.model import bolt_damage
+from tests.support.faults import member_damage
+from tests.support.faults.member_damage import Damage
+from tests.support.faults.member_history import (
     CHANGED_KEY,
     FIRST_ROLE,
     LAST_ROLE,

@@ -34,7 +34,7 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import KEY
 from tests.model import requests
 from tests.model.mirror import Mirror
-from tests.unit.state.mvcc.store_on_disk import apply_txn, index_of, record_changes
+from tests.support.storage.store_on_disk import apply_txn, index_of, record_changes
 
 Outcome = Message | EtcdError
 

@@ -6,14 +6,14 @@ from functools import partial
 
 import pytest
 
-from tests.clients.machine import go_etcd
 from tests.compare.rounds import Release
 from tests.compare.runner import JOBS_PER_CORE, compare_all, find_release
 from tests.compare.scenarios import select
-from tests.ours import ours_binary
 from tests.programs.faults import FAULTS, play
 from tests.programs.libraries import prepare_go, prepare_jetcd, prepare_node
 from tests.programs.patroni import prepare_patroni
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
 
 UPSTREAM = "3.5.36"
 PROGRAMS = {

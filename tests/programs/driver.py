@@ -18,8 +18,8 @@ import time
 from collections import defaultdict
 from contextlib import asynccontextmanager
 
-from tests.harness import clean_environment
 from tests.programs.timing import in_background
+from tests.support.harness import clean_environment
 
 
 class Driver:

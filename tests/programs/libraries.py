@@ -14,13 +14,13 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
 
-from tests.clients.environments import FOLDER, java_environment
-from tests.clients.machine import build_go_program, need_program
 from tests.clients.running import PROGRAMS, node_with
 from tests.compare.cluster import LEADER
-from tests.patience import until
 from tests.programs.driver import running_driver
 from tests.programs.timing import PAUSE_SECONDS, in_background, measure_outage, measure_wait
+from tests.support.environments import FOLDER, java_environment
+from tests.support.machine import build_go_program, need_program
+from tests.support.patience import until
 
 # The libraries renew after a third of it, so a lease can survive each fault.
 TTL_SECONDS = 24

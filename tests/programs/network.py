@@ -5,8 +5,8 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 from tests.compare.cluster import LEADER
 from tests.compare.leader import FOLLOWERS
-from tests.e2e.clusters.links import PIECE_BYTES, STRANGER, ProxiedLinks
-from tests.harness import free_port
+from tests.support.faults.links import PIECE_BYTES, STRANGER, ProxiedLinks
+from tests.support.harness import free_port
 
 SLOW_BYTES_PER_SECOND = 64_000
 

@@ -10,9 +10,9 @@ from functools import partial
 from tests.clients.patroni_node import PatroniNode, database_folder, install_patroni
 from tests.compare.cluster import LEADER
 from tests.compare.leader import FOLLOWERS
-from tests.patience import PATIENCE_SECONDS
 from tests.programs.network import ClientLinks
 from tests.programs.timing import in_background, measure_outage, measure_wait, poll
+from tests.support.patience import PATIENCE_SECONDS
 
 # Patroni 4 recognizes a stale member by its Raft term.
 VERSION = "4.1.6"

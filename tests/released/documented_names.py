@@ -20,7 +20,7 @@ from etcdkit.cli.etcdctl import table as etcdctl
 from etcdkit.cli.etcdctl2 import table as etcdctl2
 from etcdkit.cli.etcdutl import table as etcdutl
 from etcdkit.embed.settings.flag_table import FLAGS
-from tests.ours import ours_binary
+from tests.support.ours import ours_binary
 from tools.public_api import read_public
 from tools.site_pages import PLUMBING
 

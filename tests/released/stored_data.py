@@ -33,8 +33,8 @@ from pathlib import Path
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.harness import EtcdProcess, clean_environment, start_etcd, wait_until_healthy
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd, wait_until_healthy
+from tests.support.patience import PATIENCE_SECONDS
 
 FOLDER = Path(__file__).parent
 PASSWORD = "secret"

@@ -10,13 +10,13 @@ from etcdkit.embed.etcd import Etcd
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import rewriting_database
-from tests.clients.machine import released_etcd
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.patient_client import patient_client
-from tests.unit.embed.running_server import make_config
-from tests.unit.server.datadir.members import files_of
+from tests.support.harness import start_etcd
+from tests.support.machine import released_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patient_client import patient_client
+from tests.support.server.members import files_of
+from tests.support.server.running_server import make_config
 
 
 def test_offline_commands_and_an_old_member_with_a_wal_dir_exclude_each_other(tmp_path):

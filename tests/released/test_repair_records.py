@@ -8,11 +8,11 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.server.datadir.record import RecordFile
-from tests.e2e.repairs import count_repairs
-from tests.ours import ours_binary
-from tests.patience import wait_until
 from tests.released.repair_records import CALLS, DETAILS
 from tests.released.stored_data import auto_joined, connect, read_cluster_state
+from tests.support.faults.repairs import count_repairs
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 # A kind without details has the same file in each release.
 RECORDS = [(release, kind) for release, details in DETAILS.items() for kind in details or CALLS]

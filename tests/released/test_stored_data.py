@@ -12,12 +12,12 @@ from etcdkit.base.errors import PermissionDenied
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.pb.rpc_pb2 import NOSPACE
 from etcdkit.storage.backend.store_version import expects_checksums
-from tests.clients.machine import released_etcd
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
 from tests.released.stored_data import DIRECT, FLAGS, OPEN_V2, auto_joined, connect, read_cluster_state, read_state, run
-from tests.unit.server.datadir.members import utl
+from tests.support.harness import start_etcd
+from tests.support.machine import released_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.members import utl
 from tools.releases import PREVIOUS
 
 STORED = {

@@ -7,9 +7,9 @@ import sys
 
 import pytest
 
-from tests.reference import REPOSITORY
 from tests.sim.bugs import BUGS
 from tests.sim.scripted import ScriptedRun
+from tests.support.reference import REPOSITORY
 
 
 @pytest.fixture(scope="module")

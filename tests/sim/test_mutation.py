@@ -4,7 +4,7 @@ import subprocess
 import sys
 import tomllib
 
-from tests.reference import REPOSITORY
+from tests.support.reference import REPOSITORY
 from tools.mutation.__main__ import HARMLESS, find_all_mutants
 from tools.mutation.guards import find_mutants, shuffle
 from tools.mutation.record import Tally, load, save

@@ -5,11 +5,11 @@ import subprocess
 from contextlib import contextmanager
 
 from etcdkit.client.rpc.aio import AsyncRpcClient
-from tests.harness import clean_environment, start_etcd
-from tests.harness_cluster import ROOT
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, until
 from tests.soak.cluster import PASSWORD, run
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.harness_cluster import ROOT
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, until
 
 
 @contextmanager

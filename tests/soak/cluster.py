@@ -9,12 +9,12 @@ from pathlib import Path
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.host.system import find_port_owners
 from etcdkit.client.rpc.aio import AsyncRpcClient
-from tests.e2e.clusters.board import Board
-from tests.e2e.clusters.links import STRANGER, ProxiedLinks
-from tests.e2e.slow_disk import changing_disk, set_sync_ms
-from tests.harness import clean_environment, free_port
-from tests.harness_cluster import ROOT, start_etcd_cluster
-from tests.patience import PATIENCE_SECONDS
+from tests.support.faults.board import Board
+from tests.support.faults.links import STRANGER, ProxiedLinks
+from tests.support.faults.slow_disk import changing_disk, set_sync_ms
+from tests.support.harness import clean_environment, free_port
+from tests.support.harness_cluster import ROOT, start_etcd_cluster
+from tests.support.patience import PATIENCE_SECONDS
 
 PASSWORD = "secret"
 # With the default count, a run would end before the first WAL file is removed.

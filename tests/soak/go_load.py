@@ -5,8 +5,8 @@ import json
 from contextlib import suppress
 
 from etcdkit.base.errors import EtcdError
-from tests.patience import PATIENCE_SECONDS
 from tests.soak.cluster import PASSWORD
+from tests.support.patience import PATIENCE_SECONDS
 
 CALLS = ("put", "list", "keep-alive", "watch")
 

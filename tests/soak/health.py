@@ -6,10 +6,10 @@ import subprocess
 from contextlib import asynccontextmanager
 
 from etcdkit.admin.member_metrics import fetch_metrics, parse_metrics
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, until
 from tests.soak.cluster import CALL_SECONDS
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, until
 
 # Hashes would block an upstream member, and the others are about the set-up or the speed of a test.
 SKIP = "--skip=hashes,authentication,certificates,syncs"

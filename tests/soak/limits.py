@@ -1,6 +1,6 @@
 """The limits of the tight form: memory, a quota that the store nearly fills, and the disk that the manual asks for."""
 
-from tests.small_disk import MIB
+from tests.support.small_disk import MIB
 
 MEMORY_BYTES = 512 * MIB
 QUOTA_SHARE = 0.8

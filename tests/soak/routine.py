@@ -9,13 +9,13 @@ import time
 from contextlib import asynccontextmanager, suppress
 
 from etcdkit.base.errors import Compacted, EtcdError, MemberNotFound, MemberNotLearner, PeerURLExist
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, until
 from tests.soak.availability import NO_FAULT, Bound
 from tests.soak.cluster import retry, run
 from tests.soak.health import watching_health
 from tests.soak.load import PAUSE_SECONDS
 from tests.soak.locks import give_up_at_a_disconnected_member
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, until
 
 # It is restarted only for an upgrade, because a restart would hide a leak.
 ELDER = 0

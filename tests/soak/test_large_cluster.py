@@ -17,10 +17,10 @@ from benchmarks.full_size.objects import LARGEST_SCALES, PODS, PODS_END, load
 from benchmarks.full_size.steps import corrupt
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.e2e.repairs import CONFIRMED, INSTALLED, store_of
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.support.faults.repairs import CONFIRMED, INSTALLED, store_of
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 pytestmark = pytest.mark.skipif(not os.environ.get("ETCDKIT_LARGE_CLUSTER"), reason="`make large-cluster` runs it")
 

@@ -12,13 +12,13 @@ from benchmarks.full_size.steps import corrupt
 from benchmarks.turns import running_on
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.e2e.repairs import CONFIRMED, INSTALLED, store_of
-from tests.harness_cluster import start_etcd_cluster
-from tests.memory_limit import NOT_ENFORCED, memory_limit
-from tests.ours import ours_binary
-from tests.patience import wait_until
-from tests.reference import REPOSITORY
-from tests.small_disk import MIB
+from tests.support.faults.repairs import CONFIRMED, INSTALLED, store_of
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.memory_limit import NOT_ENFORCED, memory_limit
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
+from tests.support.reference import REPOSITORY
+from tests.support.small_disk import MIB
 
 pytestmark = pytest.mark.skipif(not os.environ.get("ETCDKIT_SIZES"), reason="it takes all cores: `make sizes` runs it")
 

@@ -16,12 +16,12 @@ from benchmarks.neighbours.throttles import read_ahead, slow_reads
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.e2e.repairs import CONFIRMED, INSTALLED, break_store, start_cluster
-from tests.harness import clean_environment
-from tests.memory_limit import NOT_ENFORCED
-from tests.ours import ours_binary
-from tests.patience import wait_until
-from tests.small_disk import MIB
+from tests.support.faults.repairs import CONFIRMED, INSTALLED, break_store, start_cluster
+from tests.support.harness import clean_environment
+from tests.support.memory_limit import NOT_ENFORCED
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
+from tests.support.small_disk import MIB
 
 pytestmark = [
     pytest.mark.skipif(not os.environ.get("ETCDKIT_SLOW_STORE"), reason="`make slow-store` runs it, as root"),

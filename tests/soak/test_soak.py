@@ -17,9 +17,6 @@ import time
 
 import pytest
 
-from tests.clients.machine import build_go_program, go_etcd, released_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, until, wait_until
 from tests.soak import limits, usage
 from tests.soak.availability import Availability
 from tests.soak.backups import check_last_backup, running_archiver
@@ -29,6 +26,9 @@ from tests.soak.ledger import Ledger
 from tests.soak.load import Load
 from tests.soak.locks import Lock, contend
 from tests.soak.routine import ELDER, Routine
+from tests.support.machine import build_go_program, go_etcd, released_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 
 MINUTES = float(os.environ.get("ETCDKIT_SOAK_MINUTES") or 3)
 HAS_THE_MACHINE = "ETCDKIT_SOAK_MINUTES" in os.environ

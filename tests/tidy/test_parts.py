@@ -9,7 +9,7 @@ import sys
 from itertools import chain
 from pathlib import Path
 
-from tests.parts import covers, read_slow
+from tests.support.parts import covers, read_slow
 from tools.compiled import REPOSITORY
 from tools.gate import STEPS
 
@@ -52,7 +52,7 @@ def test_the_rest_runs_what_is_listed_and_what_was_skipped(tmp_path: Path) -> No
 
     def passed(*words: str, **variables: str) -> list[str]:
         command = [sys.executable, "-m", "pytest", "-q", "-rp", "-p", "xdist", *words]
-        variables |= {"PYTHONPATH": f"{tmp_path}:{REPOSITORY}/tests", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        variables |= {"PYTHONPATH": f"{tmp_path}:{REPOSITORY}/tests/support", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
         printed = subprocess.check_output(command, cwd=tmp_path, env={"PATH": os.defpath} | variables, text=True)
         return re.findall(r"^PASSED .*::test_(.*)", printed, re.MULTILINE)
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 from tools.compiled import REPOSITORY
 
 # In place of each Python: records installations and builds, and does to the files what the real steps do.

@@ -23,9 +23,9 @@ from etcdkit.base.errors import (
 )
 from etcdkit.client.rpc.request import operation
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Both, Client, path_of, run_on_both
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
+from tests.support.compat.both import Both, Client, path_of, run_on_both
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
 
 Status = tuple[int, str]
 REQUEST_BYTES_MAX: Final = 1_572_864

@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Final
 
 from tests.compat import gateway_requests
-from tests.compat.both import run_on_both
 from tests.compat.gateway_requests import Request
-from tests.harness import EtcdProcess
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import run_on_both
+from tests.support.harness import EtcdProcess
+from tests.support.patience import PATIENCE_SECONDS
 
 HEADERS: Final = (
     "content-type",

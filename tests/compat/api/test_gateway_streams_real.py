@@ -16,10 +16,10 @@ from websockets.asyncio.client import connect
 from websockets.exceptions import ConnectionClosed
 
 from tests.compat.api.test_gateway_real import Answer, ask
-from tests.compat.both import run_on_both
 from tests.compat.gateway_requests import Request
-from tests.harness import EtcdProcess
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import run_on_both
+from tests.support.harness import EtcdProcess
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def talk(server: EtcdProcess, path: str, messages: Sequence[str | bytes], count: int, **options: Any) -> list[Any]:

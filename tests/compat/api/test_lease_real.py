@@ -14,9 +14,9 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
-from tests.compat.both import Client, Starter, path_of, run_on_both, run_restarting
-from tests.harness import EtcdProcess
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import Client, Starter, path_of, run_on_both, run_restarting
+from tests.support.harness import EtcdProcess
+from tests.support.patience import PATIENCE_SECONDS
 
 # What a loaded machine may take between a grant and the question for its time.
 SECONDS_PASSED_MAX: Final = 15

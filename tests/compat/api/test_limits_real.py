@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client, run_on_both
-from tests.harness import EtcdProcess
+from tests.support.compat.both import Client, run_on_both
+from tests.support.harness import EtcdProcess
 
 REQUEST_BYTES: Final = 2000
 # What gRPC takes beyond that; what it says of more is its own text.

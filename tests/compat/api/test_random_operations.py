@@ -14,12 +14,12 @@ from etcdkit.base.errors import OUT_OF_RANGE
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
-from tests.compat.both import NEWER_VERSIONS, run_on_version
-from tests.compat.operations import Operation, generate
 from tests.compat.transcript import Reply, record
-from tests.harness import free_port, start_etcd
-from tests.ours import ours_binary
-from tests.reference import reference_binary
+from tests.support.compat.both import NEWER_VERSIONS, run_on_version
+from tests.support.compat.operations import Operation, generate
+from tests.support.harness import free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.reference import reference_binary
 
 SEEDS = (1, 2, 3, 4, 5)
 SEEDS_OF_HASH = (6, 7)

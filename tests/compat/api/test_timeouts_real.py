@@ -15,11 +15,11 @@ from typing import Any, Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, UNKNOWN
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client
-from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.compat.both import Client
+from tests.support.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 PUT: Final = ("KV/Put", pb.PutRequest(key=b"a", value=b"v").SerializeToString())
 GET: Final = ("KV/Range", pb.RangeRequest(key=b"a").SerializeToString())

@@ -14,11 +14,11 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client, path_of, run_on_both
 from tests.compat.watching import Player
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import Client, path_of, run_on_both
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 SEEDS = (1, 2, 3, 4, 5, 6)
 

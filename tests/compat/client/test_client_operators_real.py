@@ -9,9 +9,9 @@ import pytest
 
 from etcdkit import Client, DowngradeInProcess, InvalidDowngradeTargetVersion, NoInflightDowngrade
 from etcdkit.testing import EtcdServer
-from tests.harness import clean_environment
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 RANGES: Final[tuple[tuple[dict[str, str], list[str]], ...]] = (
     ({"key": "a"}, ["a"]),

@@ -15,11 +15,11 @@ from etcdkit.base.errors import CANCELED, DEADLINE_EXCEEDED, UNAVAILABLE, Compac
 from etcdkit.client.rpc import AsyncRpcClient, RpcClient
 from etcdkit.client.rpc.request import compare, put_request, range_request, watch_request
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.patient_client import patient_async_client, patient_client
-from tests.reference import reference_binary
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patient_client import patient_async_client, patient_client
+from tests.support.reference import reference_binary
 
 
 @pytest.fixture(scope="module")

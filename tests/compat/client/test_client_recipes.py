@@ -29,7 +29,7 @@ from etcdkit import (
 from etcdkit.client.rpc import method
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.testing import EtcdServer
-from tests.client_halves import (
+from tests.support.client_halves import (
     HALVES,
     beside,
     block,
@@ -42,9 +42,9 @@ from tests.client_halves import (
     lost_block,
     until_count,
 )
-from tests.clients.machine import go_etcd
-from tests.patience import PATIENCE_SECONDS, until, wait_until
-from tests.reference import reference_binary
+from tests.support.machine import go_etcd
+from tests.support.patience import PATIENCE_SECONDS, until, wait_until
+from tests.support.reference import reference_binary
 
 TTL = 600
 

@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.testing import EtcdServer
-from tests.clients.machine import go_etcd
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.machine import go_etcd
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 def test_a_watch_and_a_renewal_go_on_after_a_clean_restart():

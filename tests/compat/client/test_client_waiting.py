@@ -18,9 +18,9 @@ from etcdkit.client.aio.registration import AsyncRegistrationHold
 from etcdkit.client.core.watch import SILENCE_SECONDS, Phase
 from etcdkit.client.sync.registration import RegistrationHold
 from etcdkit.testing import EtcdCluster, EtcdServer
-from tests.client_halves import HALVES, beside, block, done, enter, leave, until_count
-from tests.patience import PATIENCE_SECONDS, until, wait_until
-from tests.reference import reference_binary
+from tests.support.client_halves import HALVES, beside, block, done, enter, leave, until_count
+from tests.support.patience import PATIENCE_SECONDS, until, wait_until
+from tests.support.reference import reference_binary
 
 TTL = 600
 ROOT = {"user": "root", "password": "secret"}

@@ -17,12 +17,12 @@ from typing import Final
 from etcdkit.base.errors import UNAVAILABLE
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.api.test_timeouts_real import PUT
-from tests.compat.both import Client
-from tests.harness import free_port
-from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.compat.both import Client
+from tests.support.harness import free_port
+from tests.support.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 CONNECTION_LOST: Final = (UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost")
 PIECE_BYTES: Final = 65536

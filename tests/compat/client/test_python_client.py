@@ -29,10 +29,10 @@ from etcdkit import (
     value,
     version,
 )
-from tests.harness import EtcdProcess, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.harness import EtcdProcess, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import REPOSITORY, reference_binary
 
 
 @pytest.fixture(scope="module", params=["ours", "real"])

@@ -32,10 +32,10 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.storage.wal import WalContents, WalSnapshot, read_contents
 from etcdkit.transport.http1.fetch import fetch
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd, wait_until_healthy
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd, wait_until_healthy
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 from tests.unit.server.bootstrap.test_force_new_cluster import force_recovered
 
 TOKEN: Final = "a-token"

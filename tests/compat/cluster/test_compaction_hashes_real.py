@@ -6,10 +6,10 @@ import pytest
 
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest
-from tests.clients.machine import go_etcd
-from tests.harness import start_etcd
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.state.mvcc.store_on_disk import finish_compaction, open_store
+from tests.support.harness import start_etcd
+from tests.support.machine import go_etcd
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.storage.store_on_disk import finish_compaction, open_store
 
 
 @pytest.mark.parametrize("version", ["3.5.36", "3.6.17"])

@@ -16,12 +16,12 @@ from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.raft.constants import MSG_PROP
 from etcdkit.state.request.proposal import PUT, InternalEncoder
-from tests.clients.machine import go_etcd
-from tests.e2e.slow_disk import changing_disk, set_sync_ms
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.faults.slow_disk import changing_disk, set_sync_ms
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 WRITERS = 8

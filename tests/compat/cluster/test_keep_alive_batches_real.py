@@ -9,11 +9,11 @@ import pytest
 
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as pb
-from tests.clients.machine import go_etcd, released_etcd
-from tests.harness import read_page
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import read_page
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import go_etcd, released_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 LEADERS = {
     "ours": lambda: ours_binary("etcd"),

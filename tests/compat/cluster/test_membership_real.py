@@ -13,11 +13,11 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.reader import read_contents
-from tests.clients.machine import go_etcd
-from tests.compat.both import Client, run_on_both
-from tests.harness import EtcdProcess
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.compat.both import Client, run_on_both
+from tests.support.harness import EtcdProcess
+from tests.support.machine import go_etcd
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 # Nobody listens there; ids of members that are added have the time in them, so they are named by these.
 LEARNER, OTHER, THIRD = "http://127.0.0.1:4", "http://127.0.0.1:5", "http://127.0.0.1:6"

@@ -23,7 +23,8 @@ from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.compat.mixed import (
+from tests.compat.transcript import Reply, send
+from tests.support.compat.mixed import (
     OURS,
     PAUSE_SECONDS,
     REAL,
@@ -34,12 +35,11 @@ from tests.compat.mixed import (
     start_mixed_cluster,
     wait_agreed,
 )
-from tests.compat.operations import Operation, generate
-from tests.compat.transcript import Reply, send
-from tests.harness import start_etcd
-from tests.harness_cluster import RunningCluster
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.compat.operations import Operation, generate
+from tests.support.harness import start_etcd
+from tests.support.harness_cluster import RunningCluster
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 # Parts of a run: in each another member leads. Two clusters of three: 2,016 operations.
 PARTS: Final = 3

@@ -12,15 +12,15 @@ from google.protobuf.message import DecodeError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.repair.log_replay import walk_txn
 from etcdkit.state.mvcc.txn_plan import RANGE
-from tests.clients.machine import go_etcd
-from tests.compat.both import Client
-from tests.compat.encodings import encode_oddly, field
-from tests.compat.mixed import OURS, binary_of, wait_agreed
-from tests.compat.operations import generate
 from tests.compat.transcript import record
-from tests.harness import start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.patience import wait_until
+from tests.support.compat.both import Client
+from tests.support.compat.encodings import encode_oddly, field
+from tests.support.compat.mixed import OURS, binary_of, wait_agreed
+from tests.support.compat.operations import generate
+from tests.support.harness import start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.patience import wait_until
 
 OPERATIONS = 700
 PROPOSED = {

@@ -10,9 +10,9 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.clients.machine import go_etcd
-from tests.compat.both import Client
-from tests.compat.mixed import (
+from tests.compat.storage.test_log_of_a_real_etcd import NESTED_MAX, REQUESTS, STRANGE, nested_put
+from tests.support.compat.both import Client
+from tests.support.compat.mixed import (
     OURS,
     PAUSE_SECONDS,
     REAL,
@@ -21,9 +21,9 @@ from tests.compat.mixed import (
     remove_member,
     wait_agreed,
 )
-from tests.compat.storage.test_log_of_a_real_etcd import NESTED_MAX, REQUESTS, STRANGE, nested_put
-from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.patience import PATIENCE_SECONDS
 
 # Without the check a change of membership need not wait for five seconds of quiet connections.
 FLAGS = ("--strict-reconfig-check=false",)

@@ -10,13 +10,13 @@ from etcdkit.base.errors import Compacted, FutureRev, PermissionDenied
 from etcdkit.client.rpc import method
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as pb
-from tests.clients.machine import go_etcd
-from tests.compat.mixed import move_leader, wait_agreed
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.patient_client import patient_client
-from tests.reference import reference_binary
+from tests.support.compat.mixed import move_leader, wait_agreed
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patient_client import patient_client
+from tests.support.reference import reference_binary
 
 NEVER = pb.Compare(key=b"absent", target=pb.Compare.VERSION, result=pb.Compare.GREATER, version=0)
 

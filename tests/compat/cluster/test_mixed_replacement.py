@@ -20,11 +20,11 @@ import pytest
 
 from etcdkit.client.rpc.request import watch_request
 from sim.checks.linearizability import check_history
-from tests.compat.mixed import OURS, REAL, binary_of, promote, remove_member, start_mixed_cluster, wait_agreed
-from tests.e2e.clusters.clients import PREFIX, Clients
-from tests.harness_cluster import RunningCluster
-from tests.patience import PATIENCE_SECONDS
-from tests.patient_client import patient_async_client
+from tests.support.compat.mixed import OURS, REAL, binary_of, promote, remove_member, start_mixed_cluster, wait_agreed
+from tests.support.faults.clients import PREFIX, Clients
+from tests.support.harness_cluster import RunningCluster
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patient_client import patient_async_client
 
 CLIENTS_PER_MEMBER: Final = 2
 # Between two replacements: that a cluster of both kinds is at work, too.

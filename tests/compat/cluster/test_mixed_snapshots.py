@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from tests.compat.mixed import (
+from tests.support.compat.mixed import (
     OURS,
     REAL,
     move_leader,
@@ -21,9 +21,9 @@ from tests.compat.mixed import (
     wait_agreed,
     wait_read,
 )
-from tests.harness_cluster import HarnessMember, RunningCluster
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import patient_client
+from tests.support.harness_cluster import HarnessMember, RunningCluster
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import patient_client
 
 SNAPSHOT_COUNT: Final = 100
 CATCH_UP_ENTRIES: Final = 5000

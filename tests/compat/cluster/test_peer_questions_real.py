@@ -37,12 +37,12 @@ from etcdkit.server.leases.forwarding import LeaseForwarding
 from etcdkit.server.membership.peer_requests import PeerHashes, PeerVersions, PromotionForwarding
 from etcdkit.state.members import Member
 from etcdkit.transport.http1.fetch import fetch
-from tests.compat.both import Client, run_on_both
-from tests.harness import EtcdProcess, free_port, start_etcd, wait_until_healthy
-from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.compat.both import Client, run_on_both
+from tests.support.harness import EtcdProcess, free_port, start_etcd, wait_until_healthy
+from tests.support.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 Seen = TypeVar("Seen")
 

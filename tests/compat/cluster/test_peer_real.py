@@ -23,11 +23,11 @@ from etcdkit.raft.constants import (
 )
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.transport.peer import Timeouts
-from tests.exports import BytesDatabase
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.patience import PATIENCE_SECONDS, until
-from tests.reference import reference_binary
-from tests.unit.transport.peer.members import Member, Recorder, ask, is_attached, request, run
+from tests.support.exports import BytesDatabase
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.patience import PATIENCE_SECONDS, until
+from tests.support.reference import reference_binary
+from tests.support.transport.members import Member, Recorder, ask, is_attached, request, run
 
 QUICK_ETCD: Final = ("--heartbeat-interval=50", "--election-timeout=500")
 # Our follower votes for nobody: where it is in the quorum, a leader that steps down would be the last one.

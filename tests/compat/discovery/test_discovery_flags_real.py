@@ -23,8 +23,8 @@ from tests.compat.discovery.test_discovery_tls_real import (
     running_service,
     start_member,
 )
-from tests.ours import ours_binary
-from tests.reference import reference_binary
+from tests.support.ours import ours_binary
+from tests.support.reference import reference_binary
 
 
 @pytest.fixture(scope="module")

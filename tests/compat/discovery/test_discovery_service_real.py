@@ -11,12 +11,12 @@ from typing import Final
 
 import pytest
 
-from tests.clients.machine import need
 from tests.compat.v2.test_v2_keys_real import find_etcd34
-from tests.harness import EtcdProcess, clean_environment, start_etcd, wait_until_healthy
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd, wait_until_healthy
+from tests.support.machine import need
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import REPOSITORY, reference_binary
 
 SERVICE: Final = "http://10.0.0.9:2379"
 NAMES: Final = ("m1", "m2", "m3")

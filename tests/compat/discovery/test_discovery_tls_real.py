@@ -19,12 +19,12 @@ import pytest
 from etcdkit.base.log import silent_logger
 from etcdkit.client.tls import default_context
 from etcdkit.embed.discovery.v2 import V2Discovery
-from tests.certificates import Authority, Pair
 from tests.compat.security.test_tls_real import start_secure
-from tests.harness import EtcdProcess, clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.certificates import Authority, Pair
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 SERVICES = ("ours", "real")
 READY = "ready to serve client requests"

@@ -8,8 +8,8 @@ from typing import Final
 
 import pytest
 
-from tests.certificates import Authority
-from tests.compat.discovery_host import PLAIN_PORT, SECURE_PORT, can_make_a_host, run_on_a_host
+from tests.support.certificates import Authority
+from tests.support.hosts.discovery_host import PLAIN_PORT, SECURE_PORT, can_make_a_host, run_on_a_host
 
 RECORDS: Final = {
     "m1.x.test A": ["127.0.0.1"],

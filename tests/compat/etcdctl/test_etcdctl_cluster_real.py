@@ -16,9 +16,9 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.compat.etcdctl.test_etcdctl_real import OURS, Line, Outcome, check_equal_in_vain, lines, real, run
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.patience import wait_until
-from tests.reference import reference_binary
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.patience import wait_until
+from tests.support.reference import reference_binary
 
 # Nobody listens on these ports: members that are never started. One after the other, for an id does not come back.
 PORTS: Final = itertools.count(100, 2)

@@ -20,10 +20,10 @@ import pytest
 
 from etcdkit.base.errors import LeaseNotFound
 from tests.compat.etcdctl.test_etcdctl_real import OURS, Line, Outcome, real, run
-from tests.harness import EtcdProcess, clean_environment, start_etcd
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import patient_client
-from tests.reference import reference_binary
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import patient_client
+from tests.support.reference import reference_binary
 
 
 @pytest.fixture(scope="module")

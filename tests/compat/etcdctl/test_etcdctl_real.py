@@ -27,9 +27,9 @@ from typing import Final, NamedTuple
 
 import pytest
 
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdctl.main")
 PATIENT: Final = f"--command-timeout={PATIENCE_SECONDS}s"

@@ -13,13 +13,13 @@ import threading
 from pathlib import Path
 from typing import Any, Final
 
-from tests.compat.both import run_on_both
-from tests.compat.directories import look, write
 from tests.compat.etcdctl.test_etcdctl_real import EXPIRING, READS, WRITES, Line, Outcome, level_lease, real, run
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.compat.both import run_on_both
+from tests.support.compat.directories import look, write
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 
 def level_server(output: bytes) -> bytes:

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 import pytest
 
 from tests.compat.storage.test_backup_real import ctl
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
-from tests.reference import reference_binary
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
+from tests.support.reference import reference_binary
 
 QUOTA_BYTES = 4_000_000
 ROLLING = ("defrag", "--cluster", "--rolling", "--command-timeout=20s")

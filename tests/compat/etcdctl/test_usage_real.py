@@ -8,11 +8,11 @@ from etcdkit.cli.common import usage_report
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run as etcdctl
 from etcdkit.cli.etcdutl.main import run as etcdutl
-from tests.clients.machine import go_etcd
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patient_client import patient_client
-from tests.reference import reference_binary
+from tests.support.harness import start_etcd
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patient_client import patient_client
+from tests.support.reference import reference_binary
 
 ODD = b"\x1b[2J \xff\n\\\xc3\xa4"
 ODD_TEXT = "\\x1b[2J\\x20\\xff\\n\\\\ä"

@@ -9,8 +9,8 @@ from etcdkit.cli.etcd.proxy_table import GATEWAY_FLAGS, GRPC_PROXY_FLAGS
 from etcdkit.cli.etcdctl import table as etcdctl
 from etcdkit.cli.etcdutl import table as etcdutl
 from etcdkit.embed.settings.flag_table import BY_NAME
-from tests.clients.machine import GO_VERSIONS, go_etcd
-from tests.harness import clean_environment
+from tests.support.harness import clean_environment
+from tests.support.machine import GO_VERSIONS, go_etcd
 
 # `-w, --write-out string   text (default "simple")`, and etcdctl's older `-w, --write-out="simple"   text`.
 FLAG = re.compile(r"^ +(?:-(\w), )?--([\w-]+)(?:\[?=(\S*?)\]?\t.*| .*?(?:\(default (\S+)\))?)$", re.MULTILINE)

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.certificates import Authority
-from tests.clients.installed import started
-from tests.clients.machine import GO_VERSIONS, go_etcd, lack, need_program
-from tests.go_file_keys import FLAG_NAMES, OTHER_NAMES, REFUSED, WITHOUT_EFFECT
-from tests.harness import clean_environment, free_port
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority
+from tests.support.go_file_keys import FLAG_NAMES, OTHER_NAMES, REFUSED, WITHOUT_EFFECT
+from tests.support.harness import clean_environment, free_port
+from tests.support.hosts.installed import started
+from tests.support.machine import GO_VERSIONS, go_etcd, lack, need_program
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 SOURCES = (
     "server/v3@v{}/embed/config.go",

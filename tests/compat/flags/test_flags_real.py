@@ -14,9 +14,9 @@ from typing import Final, NamedTuple
 
 import pytest
 
-from tests.harness import clean_environment
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 
 class Outcome(NamedTuple):

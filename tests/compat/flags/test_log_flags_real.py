@@ -14,10 +14,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness import clean_environment, free_port
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment, free_port
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 WHOSE = ("ours", "real")
 # The last line of a start, as both have it.

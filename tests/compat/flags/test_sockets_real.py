@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.certificates import Authority
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.certificates import Authority
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 WHOSE = ("ours", "real")
 

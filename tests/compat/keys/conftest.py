@@ -2,11 +2,11 @@ import pytest
 
 from etcdkit import Client
 from etcdkit.cli.etcdctl.main import run
-from tests.clients.machine import go_etcd
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import start_etcd
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 PROGRAMS = {
     "ours": lambda: ours_binary("etcd"),

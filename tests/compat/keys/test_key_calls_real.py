@@ -17,12 +17,12 @@ from etcdkit.client.core.failure import timeout_error
 from etcdkit.client.keys import folders
 from etcdkit.client.keys import prefix as paging
 from etcdkit.client.rpc import method
-from tests.client_halves import HALVES, block, done, listed
 from tests.compat.keys.content import content, file_of, fill, leases, numbered
-from tests.compat.proxies import running_proxy
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.client_halves import HALVES, block, done, listed
+from tests.support.compat.proxies import running_proxy
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 # Few letters make shared prefixes likely. These are the borders of ranges, and the neighbours of the separator.
 NAMES = st.lists(st.sampled_from(b"\0\xff\xfe/0"), min_size=1, max_size=5).map(bytes) | st.binary(min_size=1)

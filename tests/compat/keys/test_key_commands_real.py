@@ -13,8 +13,8 @@ from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl import bulk
 from etcdkit.cli.etcdctl.main import run
 from tests.compat.keys.content import content, file_of, fill, leases, numbered
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def test_ls(client, ctl):

@@ -17,11 +17,11 @@ from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
 from etcdkit.admin.backup.metrics import format_metrics
 from etcdkit.server.metrics.families import FAMILIES
-from tests.clients.machine import find_program, need
 from tests.compat.monitoring.test_metrics_real import scrape
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.reference import REPOSITORY
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import find_program, need
+from tests.support.ours import ours_binary
+from tests.support.reference import REPOSITORY
 
 RULES: Final = REPOSITORY / "contrib/prometheus/alerts.yml"
 DASHBOARD: Final = REPOSITORY / "contrib/grafana/etcdkit.json"

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Final
 
 from tests.compat.api.test_gateway_real import ask
-from tests.compat.both import run_on_both
 from tests.compat.gateway_requests import FOO, Request, put
-from tests.harness import EtcdProcess
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import run_on_both
+from tests.support.harness import EtcdProcess
+from tests.support.patience import PATIENCE_SECONDS
 
 REQUESTS: Final = [
     put("foo", "bar"),

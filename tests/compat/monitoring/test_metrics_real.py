@@ -13,10 +13,10 @@ from typing import Final, NamedTuple
 import pytest
 
 from tests.compat.monitoring.test_ops_real import ONLY_OURS, ONLY_OURS_PREFIXES, ONLY_REAL, ONLY_REAL_PREFIXES
-from tests.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 SUFFIXES: Final = ("_bucket", "_sum", "_count")
 # Either may have them or not.

@@ -17,11 +17,11 @@ from etcdkit.base.log import close_logger
 from etcdkit.base.version import VERSION
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_starting
-from tests.harness import EtcdProcess, start_etcd
-from tests.log_output import logger_to
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.log_output import logger_to
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 REAL_VERSION: Final = "3.5.1"
 

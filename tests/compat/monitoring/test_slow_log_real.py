@@ -15,10 +15,10 @@ from typing import Any, Final
 import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client, run_on_both
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import Client, run_on_both
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 CANARY: Final = b"canary-5e1f"
 PUT: Final = pb.PutRequest(key=b'k"\n\xff', value=CANARY, lease=26, prev_kv=True)

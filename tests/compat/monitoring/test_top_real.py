@@ -9,10 +9,10 @@ import pytest
 
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run as etcdctl
-from tests.certificates import Authority
-from tests.harness import clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.reference import reference_binary
+from tests.support.certificates import Authority
+from tests.support.harness import clean_environment, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.reference import reference_binary
 
 
 def test_a_client_with_a_certificate_in_all_apis(tmp_path):

@@ -14,12 +14,12 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb import v3lock_pb2
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.certificates import Authority
-from tests.clients.machine import go_etcd
-from tests.collector import CALLER_SPAN, Collector, attributes_of, traceparent
-from tests.harness import UNVERIFIED, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.certificates import Authority
+from tests.support.collector import CALLER_SPAN, Collector, attributes_of, traceparent
+from tests.support.harness import UNVERIFIED, free_port, start_etcd
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 PUT = rpc.PutRequest(key=b"a", value=b"secret", lease=7)
 CALLS = [

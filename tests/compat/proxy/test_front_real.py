@@ -12,10 +12,10 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client, run_on_both
-from tests.harness import EtcdProcess, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.both import Client, run_on_both
+from tests.support.harness import EtcdProcess, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 HEADERS: Final = (
     "content-type",

@@ -14,15 +14,15 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingChannel, BlockingStream
-from tests.compat.operations import Operation, generate
-from tests.compat.proxies import run_command, running_proxy
 from tests.compat.transcript import record
 from tests.compat.watching import Player
-from tests.harness import clean_environment, free_port, start_etcd
-from tests.harness_cluster import HarnessMember, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.compat.operations import Operation, generate
+from tests.support.compat.proxies import run_command, running_proxy
+from tests.support.harness import clean_environment, free_port, start_etcd
+from tests.support.harness_cluster import HarnessMember, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 Seen = TypeVar("Seen")
 

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from etcdkit.cli.etcd.proxy_command import PROXIES
-from tests.clients.machine import GO_VERSIONS, go_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.machine import GO_VERSIONS, go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @pytest.mark.parametrize("version", GO_VERSIONS)

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.proxies import run_command, running_proxy
-from tests.harness import clean_environment, free_port
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.compat.proxies import run_command, running_proxy
+from tests.support.harness import clean_environment, free_port
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 COMMAND_LINES = (
     "",

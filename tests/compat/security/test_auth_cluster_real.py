@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.clients.machine import go_etcd
-from tests.compat.auth_operations import Player, Seen, Step, generate
-from tests.compat.both import path_of
-from tests.harness_cluster import HarnessMember, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.auth_operations import Player, Seen, Step, generate
+from tests.support.compat.both import path_of
+from tests.support.harness_cluster import HarnessMember, start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 STEPS = 300
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.auth_matrix import (
+from tests.support.compat.auth_matrix import (
     CALLERS,
     CHEAP,
     DENIED,
@@ -21,11 +21,11 @@ from tests.compat.auth_matrix import (
     downgrade,
     set_up,
 )
-from tests.compat.auth_operations import Player, Step
-from tests.compat.both import Both, path_of, run_on_both
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.auth_operations import Player, Step
+from tests.support.compat.both import Both, path_of, run_on_both
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 Cells = dict[tuple[str, bytes], tuple[int, str]]
 STREAMS: Final = ("Watch/Watch", "Lease/LeaseKeepAlive", "Maintenance/Snapshot", "/v3electionpb.Election/Observe")

@@ -12,12 +12,12 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.auth_matrix import CHEAP, DENIED, get, put, set_up
-from tests.compat.auth_operations import Player, Seen, Step, generate
-from tests.compat.both import run_on_both
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.reference import reference_binary
+from tests.support.compat.auth_matrix import CHEAP, DENIED, get, put, set_up
+from tests.support.compat.auth_operations import Player, Seen, Step, generate
+from tests.support.compat.both import run_on_both
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.reference import reference_binary
 
 STEPS_PER_SEED: Final = 700
 SEEDS: Final = (1, 2)

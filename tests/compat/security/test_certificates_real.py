@@ -24,10 +24,10 @@ from etcdkit.client.tls import context_from_files
 from etcdkit.throwaway.process import OURS, Process
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.channel import Channel
-from tests.certificate_table import IS_CA, RECIPES, Recipe, issue, prepare, trust
-from tests.clients.machine import go_etcd
-from tests.harness import clean_environment, free_port
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.certificate_table import IS_CA, RECIPES, Recipe, issue, prepare, trust
+from tests.support.harness import clean_environment, free_port
+from tests.support.machine import go_etcd
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 GO = "3.6.17"
 STATUS = b"/etcdserverpb.Maintenance/Status"

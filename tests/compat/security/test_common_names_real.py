@@ -13,12 +13,12 @@ import pytest
 from etcdkit.client.tls import default_context
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.certificates import Authority, Pair
-from tests.compat.auth_matrix import CHEAP, delete, get, put, set_up, txn
-from tests.compat.auth_operations import Player, Step
 from tests.compat.security.test_auth_matrix_real import ask_stream
 from tests.compat.security.test_tls_real import start_secure
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority, Pair
+from tests.support.compat.auth_matrix import CHEAP, delete, get, put, set_up, txn
+from tests.support.compat.auth_operations import Player, Step
+from tests.support.patience import PATIENCE_SECONDS
 
 # Common names; passless can log in no other way, and nobody has no name at all.
 NAMES: Final = ("reader", "writer", "root", "passless", "unheard-of", "")

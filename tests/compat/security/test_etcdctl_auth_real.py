@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Final
 
 from tests.compat.etcdctl.test_etcdctl_real import OURS, Line, Outcome, lines, real, run
-from tests.harness import free_port, start_etcd
-from tests.reference import reference_binary
+from tests.support.harness import free_port, start_etcd
+from tests.support.reference import reference_binary
 
 USERS: Final = [
     *lines("""

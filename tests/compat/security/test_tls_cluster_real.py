@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.certificates import SELF_SIGNED, Authority, Pair, Tls, make_tls
-from tests.harness_cluster import STEADY_FLAG, HarnessMember, RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.certificates import SELF_SIGNED, Authority, Pair, Tls, make_tls
+from tests.support.harness_cluster import STEADY_FLAG, HarnessMember, RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 
 def start(folder: Path, whose: Sequence[str], tls: Tls, flags: Sequence[str] = ()) -> RunningCluster:

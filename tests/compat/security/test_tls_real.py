@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.certificates import Authority, Pair
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.certificates import Authority, Pair
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 HTTP_REQUEST = b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
 SERVERS = ("ours", "real")

@@ -12,11 +12,11 @@ from typing import Final
 import pytest
 
 from etcdkit.admin.archive.folder import list_archives
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY, reference_binary
 
 UNITS: Final = REPOSITORY / "contrib/systemd"
 

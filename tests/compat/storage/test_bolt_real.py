@@ -25,11 +25,11 @@ from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.records import decode_lease, decode_lease_id, encode_alarm
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_tombstone
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.exports import export_to_file
-from tests.harness import EtcdProcess, clean_environment, start_etcd
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
-from tests.unit.storage.stored import open_or_import
+from tests.support.exports import export_to_file
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
+from tests.support.storage.stored import open_or_import
 
 KEYS = 20_000
 PER_TXN = 100

@@ -14,10 +14,10 @@ from typing import Final
 
 import pytest
 
-from tests.compat.directories import State, look, save_snapshot, write
-from tests.harness import EtcdProcess, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.reference import reference_binary
+from tests.support.compat.directories import State, look, save_snapshot, write
+from tests.support.harness import EtcdProcess, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.reference import reference_binary
 
 MANY_SNAPSHOTS: Final = ("--snapshot-count=50",)
 NO_SNAPSHOT: Final = ("--snapshot-count=100000",)

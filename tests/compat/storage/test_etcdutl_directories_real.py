@@ -15,11 +15,11 @@ from typing import Final
 import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client
-from tests.compat.directories import look, save_snapshot, write
-from tests.harness import EtcdProcess, clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.reference import reference_binary
+from tests.support.compat.both import Client
+from tests.support.compat.directories import look, save_snapshot, write
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.reference import reference_binary
 
 V2: Final = "--enable-v2"
 

@@ -18,9 +18,9 @@ from typing import Final
 
 import pytest
 
-from tests.harness import EtcdProcess, clean_environment, start_etcd
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdutl.main")
 OURS_CTL: Final = (sys.executable, "-m", "etcdkit.cli.etcdctl.main")

@@ -11,12 +11,12 @@ from typing import Any, Final
 
 import pytest
 
-from tests.compat.directories import look, write
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.compat.directories import look, write
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 ROOT: Final = "--user=root:pw"
 V2: Final = "--enable-v2"

@@ -12,10 +12,10 @@ from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.reader import read_contents
-from tests.clients.machine import go_etcd
-from tests.compat.both import Client
-from tests.harness import start_etcd
-from tests.unit.state.apply.machine import Machine, open_machine
+from tests.support.compat.both import Client
+from tests.support.harness import start_etcd
+from tests.support.machine import go_etcd
+from tests.support.storage.machine import Machine, open_machine
 
 STRANGE = b"\xff\xfe"
 # What Go's grpc and protobuf take; upb gives up long before.

@@ -6,11 +6,11 @@ from contextlib import contextmanager
 import pytest
 
 from etcdkit import Client
-from tests.clients.machine import GO_VERSIONS, go_etcd
-from tests.harness import clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment, free_port, start_etcd
+from tests.support.machine import GO_VERSIONS, go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 QUICK = ("--heartbeat-interval=20", "--election-timeout=200")
 REPLACE = "rm -r $M/snap $M/wal; mv default.etcd/member/* $M"

@@ -27,11 +27,11 @@ from etcdkit.cli.etcdutl.main import run
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import Operation, delete_request, put_request
 from tests.compat.storage.test_backup_real import ctl
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.patient_client import patient_client
-from tests.reference import reference_binary
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patient_client import patient_client
+from tests.support.reference import reference_binary
 
 # `make round-trip` sets it: all numbers, instead of a third of the writes and a fifth of the restores.
 IS_COMPLETE: Final = bool(os.environ.get("ETCDKIT_POINT_IN_TIME"))

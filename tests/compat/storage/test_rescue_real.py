@@ -12,11 +12,11 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.harness import start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
-from tests.unit.server.repair.short_log import records_of
+from tests.support.harness import start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
+from tests.support.server.short_log import records_of
 
 PAGE = 4096
 DELETION = 302

@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client
-from tests.compat.directories import State, look, save_snapshot, write
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.reference import reference_binary
+from tests.support.compat.both import Client
+from tests.support.compat.directories import State, look, save_snapshot, write
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.reference import reference_binary
 
 BUMP: Final = 1_000_000
 

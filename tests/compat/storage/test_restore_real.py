@@ -21,12 +21,12 @@ from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal import WalSnapshot, read_contents, valid_snapshot_entries
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
-from tests.reference import reference_binary
-from tests.unit.storage.stored import newest_snapshot
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
+from tests.support.reference import reference_binary
+from tests.support.storage.stored import newest_snapshot
 
 OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdutl.main")
 KEYS: Final = 2_000

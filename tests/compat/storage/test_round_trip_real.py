@@ -20,12 +20,12 @@ from typing import Final
 
 from etcdkit.client.rpc import RpcClient
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client
-from tests.compat.directories import State, look, write
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.compat.both import Client
+from tests.support.compat.directories import State, look, write
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 KEYS: Final = int(os.environ.get("ETCDKIT_ROUND_TRIP_KEYS", "1000"))
 KILLS: Final = int(os.environ.get("ETCDKIT_ROUND_TRIP_KILLS", "1"))

@@ -30,10 +30,10 @@ from etcdkit.storage.wal import Wal, WalSnapshot, read_contents, valid_snapshot_
 from etcdkit.storage.wal.encoder import Encoder
 from etcdkit.storage.wal.record import ENTRY, SNAPSHOT, STATE, decode_entry, decode_hard_state, decode_snapshot
 from etcdkit.storage.wal.segment import Segment
-from tests.harness import EtcdProcess, clean_environment, start_etcd
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
-from tests.unit.storage.wal.logs import without_marks
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
+from tests.support.storage.logs import without_marks
 
 PUTS = 60
 V2_STEPS = 700

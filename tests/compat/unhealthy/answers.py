@@ -15,7 +15,7 @@ from google.protobuf import json_format, message_factory
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import health_pb2
 from etcdkit.pb.rpc_table import RPC_BY_NAME
-from tests.harness import clean_environment
+from tests.support.harness import clean_environment
 
 # These fields differ on healthy members, too, or depend on the order of the questions.
 VARYING = re.compile(

@@ -9,7 +9,7 @@ from etcdkit.base.errors import TimeoutWaitAppliedIndex
 from etcdkit.pb.rpc_table import RPC_BY_NAME, UNARY
 from tests.compat.unhealthy.answers import over_grpc, over_http, with_etcdctl
 from tests.compat.unhealthy.side import poll
-from tests.harness import clean_environment
+from tests.support.harness import clean_environment
 
 KEY, ABSENT = {"key": b"k"}, {"key": b"absent"}
 LOCAL = KEY | {"serializable": True}

@@ -9,10 +9,10 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import compute_member_id
 from etcdkit.transport.grpc.channel import Channel
 from tests.compat.unhealthy.answers import encode_request, find_response_type, path_of
-from tests.e2e.clusters.links import PIECE_BYTES, SERVER_FROM, ProxiedLinks
-from tests.harness import free_port, read_page
-from tests.harness_cluster import STEADY_FLAG, RunningCluster
-from tests.patience import PATIENCE_SECONDS, until
+from tests.support.faults.links import PIECE_BYTES, SERVER_FROM, ProxiedLinks
+from tests.support.harness import free_port, read_page
+from tests.support.harness_cluster import STEADY_FLAG, RunningCluster
+from tests.support.patience import PATIENCE_SECONDS, until
 
 KEPT_ENTRIES = 20
 # Both servers add this to a timeout, depending on the second in which the request came.

@@ -6,8 +6,8 @@ import subprocess
 from etcdkit.base.errors import EtcdError
 from tests.compat.unhealthy.questions import HOLDER, LATE_LEASE
 from tests.compat.unhealthy.side import KEPT_ENTRIES, poll
-from tests.harness import clean_environment
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import clean_environment
+from tests.support.patience import PATIENCE_SECONDS
 
 
 async def healthy(side):

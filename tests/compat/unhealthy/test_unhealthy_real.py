@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.machine import go_etcd
 from tests.compat.unhealthy import questions
 from tests.compat.unhealthy.differences import is_known
 from tests.compat.unhealthy.side import Side
 from tests.compat.unhealthy.states import MAIN_STATES, STATES
-from tests.ours import ours_binary
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
 
 UPSTREAM = {"3.5": "3.5.36", "3.7": "3.7.4"}
 # Until the members' request timeout of 13 s is over, two open calls prove nothing.

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from tests.clients.machine import UNPACKED
 from tests.compat.etcdctl.test_etcdctl_real import Line, Outcome, run
 from tests.compat.v2.test_etcdctl2_real import API_2, ctl, programs, start
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.machine import UNPACKED
+from tests.support.ours import ours_binary
 
 __all__ = ["programs"]  # a fixture
 

@@ -18,11 +18,11 @@ from urllib.request import urlopen
 
 import pytest
 
-from tests.clients.machine import UNPACKED, need
 from tests.compat.etcdctl.test_etcdctl_real import Line, Outcome, lines, run
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.machine import UNPACKED, need
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 API_2: Final = {"ETCDCTL_API": "2"}
 # A busy machine may be slow; what must fail of a time-out says so on its own line.

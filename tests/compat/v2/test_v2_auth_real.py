@@ -7,15 +7,25 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.machine import need
-from tests.compat.mixed import OURS, REAL, start_mixed_cluster
 from tests.compat.v2.test_v2_keys_real import Pair, find_etcd34
-from tests.compat.v2_auth_calls import BAD_HEADERS, ROOT, SETUP, USERS, kv, matrix, put, restrict_guests, turn_off
-from tests.compat.v2_http import Call, V2Client
-from tests.harness import start_etcd
-from tests.harness_cluster import RunningCluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.support.compat.mixed import OURS, REAL, start_mixed_cluster
+from tests.support.compat.v2_auth_calls import (
+    BAD_HEADERS,
+    ROOT,
+    SETUP,
+    USERS,
+    kv,
+    matrix,
+    put,
+    restrict_guests,
+    turn_off,
+)
+from tests.support.compat.v2_http import Call, V2Client
+from tests.support.harness import start_etcd
+from tests.support.harness_cluster import RunningCluster
+from tests.support.machine import need
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 
 @pytest.fixture(scope="module")

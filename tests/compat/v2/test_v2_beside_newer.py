@@ -3,12 +3,12 @@
 import pytest
 
 from etcdkit.client.rpc.client import RpcClient
-from tests.clients.machine import go_etcd
-from tests.compat.mixed import move_leader, wait_agreed
-from tests.compat.v2_http import ask_once
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.mixed import move_leader, wait_agreed
+from tests.support.compat.v2_http import ask_once
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 THROUGH_THE_LOG = [
     ("PUT", "/v2/keys/a?value=1", None),

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness import free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 KEYS = 12
 REFUSAL = "detected disallowed custom content in v2store for stage --v2-deprecation=write-only"

@@ -13,13 +13,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.machine import UNPACKED, need
-from tests.compat.v2_http import Call, V2Client
 from tests.compat.v2_operations import random_call
 from tests.compat.v2_pages import PAGE_CALLS
 from tests.compat.v2_waits import Waiting, closing_calls, random_wait
-from tests.harness import start_etcd
-from tests.ours import ours_binary
+from tests.support.compat.v2_http import Call, V2Client
+from tests.support.harness import start_etcd
+from tests.support.machine import UNPACKED, need
+from tests.support.ours import ours_binary
 
 SEEDS = range(int(os.environ.get("ETCDKIT_V2_SEEDS", "1")))
 STEPS = int(os.environ.get("ETCDKIT_V2_STEPS", "400"))

@@ -9,11 +9,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from tests.compat.mixed import OURS, PAUSE_SECONDS, REAL, move_leader, start_mixed_cluster
-from tests.compat.v2_http import Call, V2Client
 from tests.compat.v2_operations import random_call
-from tests.harness_cluster import HarnessMember, RunningCluster
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.mixed import OURS, PAUSE_SECONDS, REAL, move_leader, start_mixed_cluster
+from tests.support.compat.v2_http import Call, V2Client
+from tests.support.harness_cluster import HarnessMember, RunningCluster
+from tests.support.patience import PATIENCE_SECONDS
 
 # A restart between the parts begins with a `.snap`.
 FLAGS: Final = ("--enable-v2", "--snapshot-count=100")

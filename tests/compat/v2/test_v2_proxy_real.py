@@ -13,12 +13,12 @@ from typing import Final, NamedTuple
 
 import pytest
 
-from tests.clients.machine import UNPACKED, need
-from tests.compat.proxies import running_proxy
-from tests.harness import EtcdProcess, free_port, start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.proxies import running_proxy
+from tests.support.harness import EtcdProcess, free_port, start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import UNPACKED, need
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 READY: Final = "v2 proxy started listening"
 FORM: Final = {"Content-Type": "application/x-www-form-urlencoded"}

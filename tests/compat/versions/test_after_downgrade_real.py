@@ -6,13 +6,13 @@ import urllib.request
 import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.clients.machine import go_etcd
 from tests.compat.secured import SecuredCluster, call
-from tests.compat.v2_http import ask_once
 from tests.compat.versions.test_newer_clusters_real import lower
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.v2_http import ask_once
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 def wait_version(cluster, version):

@@ -14,17 +14,17 @@ import pytest
 from etcdkit.base.errors import FAILED_PRECONDITION, EtcdError
 from etcdkit.pb import auth_pb2, health_pb2
 from etcdkit.pb import rpc_pb2 as pb
-from tests.clients.machine import go_etcd
 from tests.compat.api.test_gateway_real import ask
-from tests.compat.auth_matrix import CHEAP, set_up
-from tests.compat.auth_operations import Player, Step
-from tests.compat.both import NEWER_VERSIONS, Client, path_of, run_on_version
 from tests.compat.gateway_requests import Request
 from tests.compat.monitoring.test_metrics_real import scrape
 from tests.compat.security.test_auth_matrix_real import ask_stream
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.auth_matrix import CHEAP, set_up
+from tests.support.compat.auth_operations import Player, Step
+from tests.support.compat.both import NEWER_VERSIONS, Client, path_of, run_on_version
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 UNKNOWN_ORDER = pb.RangeRequest(key=b"a", sort_order=77)
 IN_TXN = pb.TxnRequest(failure=[pb.RequestOp(request_range=UNKNOWN_ORDER)])

@@ -14,11 +14,11 @@ import pytest
 
 from etcdkit.base.errors import UNAVAILABLE
 from etcdkit.pb import rpc_pb2 as pb
-from tests.clients.machine import go_etcd
-from tests.compat.both import Client, Starter, run_on_both, run_restarting
-from tests.compat.mixed import move_leader, start_mixed_cluster
-from tests.harness import EtcdProcess, wait_until_healthy
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.both import Client, Starter, run_on_both, run_restarting
+from tests.support.compat.mixed import move_leader, start_mixed_cluster
+from tests.support.harness import EtcdProcess, wait_until_healthy
+from tests.support.machine import go_etcd
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 VALIDATE, ENABLE, CANCEL = pb.DowngradeRequest.VALIDATE, pb.DowngradeRequest.ENABLE, pb.DowngradeRequest.CANCEL
 CHECK: Final = "--experimental-downgrade-check-time=50ms"

@@ -16,11 +16,11 @@ from urllib.request import urlopen
 
 import pytest
 
-from tests.clients.machine import go_etcd
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import wait_until
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
+from tests.support.reference import reference_binary
 
 
 def newer(program: str) -> Path:

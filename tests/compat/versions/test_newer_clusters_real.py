@@ -8,8 +8,8 @@ import pytest
 
 from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.pb import rpc_pb2 as pb
-from tests.clients.machine import go_etcd
 from tests.compat.secured import Load, SecuredCluster, call
+from tests.support.machine import go_etcd
 
 SHORT_LOG = ("--snapshot-count=50", "--snapshot-catchup-entries=10")
 PASSED = "finished peer corruption check"

@@ -8,11 +8,11 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.pb.rpc_pb2 import DowngradeRequest
-from tests.clients.machine import go_etcd
-from tests.harness import read_page, start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import read_page, start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 KEYS = 20
 

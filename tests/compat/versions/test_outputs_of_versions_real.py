@@ -11,10 +11,10 @@ import pytest
 
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.clients.machine import go_etcd
-from tests.harness import clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import clean_environment, free_port, start_etcd
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 LEASE = 0x2A
 LINES = """

@@ -11,7 +11,7 @@ import threading
 from etcdkit.admin.backup import follower, save, saver
 from etcdkit.cli.etcdctl import main
 from etcdkit.cli.etcdctl.command import snapshot
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 # A read that is in flight when its member dies is retried this long, and `wait` must outlast that.
 COMMAND_SECONDS = PATIENCE_SECONDS / 4

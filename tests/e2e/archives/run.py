@@ -27,7 +27,7 @@ from etcdkit.throwaway.member import EtcdMember, describe
 from etcdkit.throwaway.program import Program
 from tests.e2e.archives.archiver import Archiver, limit_files
 from tests.e2e.archives.model import Key, Life, now_ms
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 KEYS = [b"a", b"b", b"c", b"d", b"e", b"f"]
 EVERY_MS = 200

@@ -11,7 +11,7 @@ import os
 import pytest
 
 from tests.e2e.archives.run import Run
-from tests.reference import reference_binary
+from tests.support.reference import reference_binary
 
 SEEDS = int(os.environ.get("ETCDKIT_ARCHIVE_SEEDS", "6"))
 STEPS = 12

@@ -22,7 +22,7 @@ from etcdkit.testing import EtcdCluster, EtcdServer
 from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
 from tests.e2e.archives.run import read_database
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.unit.admin.backup.test_metrics import values_of
 
 # Folders that the release wrote with `snapshot save --incremental`:

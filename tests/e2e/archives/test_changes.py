@@ -20,16 +20,16 @@ from etcdkit.admin.backup.folder import BackupFolder
 from etcdkit.admin.backup.saver import METRICS_NAME
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.certificates import Authority
 from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
 from tests.e2e.archives.test_archives import metrics, restore
-from tests.harness import clean_environment, free_port
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
-from tests.small_disk import MIB, small_disk
+from tests.support.certificates import Authority
+from tests.support.harness import clean_environment, free_port
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
+from tests.support.small_disk import MIB, small_disk
 
 both_kinds = pytest.mark.parametrize("kind", [[], ["--incremental"]], ids=["full", "incremental"])
 OFTEN = "--every=300ms"

@@ -10,13 +10,13 @@ import pytest
 
 from etcdkit.admin.archive.folder import list_archives
 from etcdkit.admin.backup.saver import METRICS_NAME
-from tests.clients.machine import go_etcd
 from tests.e2e.archives.archiver import Archiver
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import patient_client
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import patient_client
+from tests.support.reference import reference_binary
 
 LARGE = "x" * 100_000  # several blobs of the download
 

@@ -27,13 +27,13 @@ from typing import Final
 from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.certificates import Authority
 from tests.e2e.attacks.attacker import attacks
 from tests.e2e.attacks.honest import PUT, HonestClient
-from tests.harness import free_port
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.reference import REPOSITORY
+from tests.support.certificates import Authority
+from tests.support.harness import free_port
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.reference import REPOSITORY
 
 # The default of a member with 128 MiB, so that a short attack reaches all limits.
 BUDGET_BYTES: Final = 32 << 20

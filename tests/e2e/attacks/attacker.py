@@ -22,8 +22,8 @@ from functools import partial
 from typing import Final
 
 from etcdkit.pb import rpc_pb2
-from tests.e2e.attacks.floods import FLOODS, UPLOADS, Flood, requests
-from tests.unit.transport import wire
+from tests.support.faults.floods import FLOODS, UPLOADS, Flood, requests
+from tests.support.transport import wire
 
 RANGE: Final = b"/etcdserverpb.KV/Range"
 PUT: Final = b"/etcdserverpb.KV/Put"

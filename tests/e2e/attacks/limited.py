@@ -23,8 +23,8 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.channel import Channel
 from tests.e2e.attacks.honest import PUT, HonestClient
-from tests.harness import free_port, start_etcd
-from tests.ours import ours_binary
+from tests.support.harness import free_port, start_etcd
+from tests.support.ours import ours_binary
 
 P99_RATIO_MAX = 2.0
 # The honest client makes 200 requests a second.

@@ -21,7 +21,7 @@ import traceback
 
 from etcdkit import Client, EtcdError
 from etcdkit.client.sync import mirror
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 TTL = 600
 mirror.CATCH_UP_SECONDS = PATIENCE_SECONDS

@@ -9,8 +9,8 @@ from etcdkit.client.rpc.pool import IDLE_SECONDS
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.testing import EtcdServer
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.patience import wait_until
-from tests.patient_client import patient_client
+from tests.support.patience import wait_until
+from tests.support.patient_client import patient_client
 
 DELAY_SECONDS = 0.01
 

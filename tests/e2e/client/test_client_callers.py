@@ -17,10 +17,10 @@ from types import SimpleNamespace
 import pytest
 
 from etcdkit import AsyncClient, Client, EtcdError
-from tests.client_halves import block, done
 from tests.e2e.client import test_client_endings as endings
 from tests.e2e.client.test_client_endings import OPERATIONS, POINTS, TTL, connect, has_no_keys
-from tests.patience import PATIENCE_SECONDS
+from tests.support.client_halves import block, done
+from tests.support.patience import PATIENCE_SECONDS
 
 server, judge = endings.server, endings.judge
 # The others expect to be alone with their keys or their file.

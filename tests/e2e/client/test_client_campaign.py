@@ -39,12 +39,12 @@ import pytest
 from etcdkit import AsyncClient, Client, EtcdError, LeaseNotFound, Restored, put
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.throwaway.member import describe
-from tests.client_halves import block, done
-from tests.clients.load_balancers import running_balancer
-from tests.clients.machine import go_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.client_halves import block, done
+from tests.support.hosts.load_balancers import running_balancer
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 IS_LONG: Final = "ETCDKIT_CLIENT_ROUNDS" in os.environ
 ROUNDS: Final = int(os.environ.get("ETCDKIT_CLIENT_ROUNDS", "3"))

@@ -12,8 +12,8 @@ import pytest
 from etcdkit import AsyncClient, Client, NotSent
 from etcdkit.testing import EtcdServer
 from etcdkit.transport import srv
-from tests.name_server import NameServer
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.name_server import NameServer
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 @pytest.fixture

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.client_halves import HALVES, block, done, in_loop, listed
-from tests.patience import PATIENCE_SECONDS
+from tests.support.client_halves import HALVES, block, done, in_loop, listed
+from tests.support.patience import PATIENCE_SECONDS
 
 LONG = timedelta(seconds=PATIENCE_SECONDS)
 SHORT = timedelta(milliseconds=10)

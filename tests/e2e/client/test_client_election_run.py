@@ -6,8 +6,8 @@ import pytest
 
 from etcdkit import AsyncClient, Client, Closed
 from etcdkit.testing import Link
-from tests.client_halves import HALVES, beside, done, in_loop, until_count
-from tests.patience import PATIENCE_SECONDS
+from tests.support.client_halves import HALVES, beside, done, in_loop, until_count
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @pytest.fixture(params=HALVES)

@@ -17,9 +17,9 @@ import pytest
 
 from etcdkit import AsyncClient, Client, EtcdError, put
 from etcdkit.testing import EtcdServer
-from tests.client_halves import done, enter, leave, listed
 from tests.e2e.client.test_client_watches import is_in_finalizer
-from tests.patience import PATIENCE_SECONDS, until, wait_until
+from tests.support.client_halves import done, enter, leave, listed
+from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 
 POINTS = int(os.environ.get("ETCDKIT_CLIENT_POINTS", "4"))
 TTL = 600

@@ -10,8 +10,8 @@ import pytest
 from etcdkit import AsyncClient
 from etcdkit.client.rpc import aio_pool
 from etcdkit.testing import EtcdServer
-from tests.client_halves import HALVES, beside, block, done, until_count
-from tests.patience import PATIENCE_SECONDS
+from tests.support.client_halves import HALVES, beside, block, done, until_count
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @pytest.fixture(scope="module")

@@ -7,8 +7,8 @@ import pytest
 from etcdkit import AsyncClient, Closed, LeaseLost, Unreachable
 from etcdkit.client.aio import mirror
 from etcdkit.testing import Link
-from tests.client_halves import HALVES, block, done, enter, in_loop, leave
-from tests.patience import PATIENCE_SECONDS, until
+from tests.support.client_halves import HALVES, block, done, enter, in_loop, leave
+from tests.support.patience import PATIENCE_SECONDS, until
 
 HOLDS = {
     "lock": lambda client: client.lock("job", ttl=600),

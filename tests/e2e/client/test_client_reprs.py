@@ -9,8 +9,8 @@ import etcdkit
 from etcdkit import Config, delete, get, mod, put, testing, value
 from etcdkit.client import rpc
 from etcdkit.throwaway.target import Target
-from tests.client_halves import HALVES, block, done, in_loop
-from tests.patience import PATIENCE_SECONDS
+from tests.support.client_halves import HALVES, block, done, in_loop
+from tests.support.patience import PATIENCE_SECONDS
 
 SECRET = "hunter2"
 

@@ -17,7 +17,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.testing import EtcdServer, Link
 from etcdkit.transport.grpc import dial
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 import pytest
 
 from etcdkit import Closed, InvalidSettings, put
-from tests.client_halves import HALVES, block, done, enter, in_loop
-from tests.patience import PATIENCE_SECONDS, until
+from tests.support.client_halves import HALVES, block, done, enter, in_loop
+from tests.support.patience import PATIENCE_SECONDS, until
 
 
 @dataclass

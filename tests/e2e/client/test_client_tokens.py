@@ -14,12 +14,12 @@ from etcdkit.client.core.attempts import TOKENS_MAX
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.client.rpc.client import Login
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.compat.auth_matrix import CHEAP
 from tests.e2e.followers import Follower
 from tests.e2e.python_followers import FollowerThread
-from tests.harness import EtcdProcess, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.auth_matrix import CHEAP
+from tests.support.harness import EtcdProcess, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 TOKENS: Final = ("--auth-token=simple", "--auth-token-ttl=2")
 # It is renewed every 3.2 s (see `followers`), when the token has expired: members look for expired ones every second.

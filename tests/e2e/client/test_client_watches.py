@@ -13,7 +13,7 @@ import pytest
 from etcdkit import AsyncClient, Compacted, put
 from etcdkit.client.rpc.pool import Pool
 from etcdkit.testing import EtcdServer
-from tests.patience import PATIENCE_SECONDS, until, wait_until
+from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 
 
 @pytest.fixture(scope="module")

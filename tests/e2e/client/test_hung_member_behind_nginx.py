@@ -7,8 +7,8 @@ import pytest
 from etcdkit import Client
 from etcdkit.client.rpc import rotation
 from etcdkit.testing import EtcdCluster
-from tests.clients.load_balancers import running_balancer
-from tests.patience import PATIENCE_SECONDS
+from tests.support.hosts.load_balancers import running_balancer
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @pytest.fixture

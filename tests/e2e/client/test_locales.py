@@ -16,10 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY, reference_binary
 
 TEXT = "größe€日本".encode()
 # Not UTF-8. Big5 has two codes for one character (A2CC, A451). Python's tables lack GBK's 80, and differ from the C

@@ -8,11 +8,11 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.certificates import Authority
-from tests.harness import free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import wait_until
-from tests.resuming_client import HTTP1, HTTP2, ResumingClient
+from tests.support.certificates import Authority
+from tests.support.harness import free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
+from tests.support.resuming_client import HTTP1, HTTP2, ResumingClient
 
 PORTS = ("client", "client http", "peer", "metrics", "grpc-proxy", "metrics of grpc-proxy", "v2 proxy")
 

@@ -6,10 +6,10 @@ import sys
 
 import pytest
 
-from tests.certificates import Authority
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 ETCDCTL = [ours_binary("etcdctl"), "--dial-timeout=1s", "--command-timeout=1s"]
 ETCDCTL2 = [ours_binary("etcdctl"), "--no-sync", "--timeout=1s"]

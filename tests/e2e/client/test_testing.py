@@ -7,8 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import REPOSITORY
 
 PYTEST = ("-m", "pytest", "-W", "error", "-p", "no:cacheprovider")
 PAGE_TESTS = 7

@@ -6,11 +6,11 @@ import asyncio
 from pathlib import Path
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.auth_matrix import CHEAP, get, put, set_up
-from tests.compat.auth_operations import Player, Step
-from tests.compat.both import path_of
-from tests.e2e.clusters.board import Board, running_board
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.auth_matrix import CHEAP, get, put, set_up
+from tests.support.compat.auth_operations import Player, Step
+from tests.support.compat.both import path_of
+from tests.support.faults.board import Board, running_board
+from tests.support.patience import PATIENCE_SECONDS
 
 
 class Streams:

@@ -13,13 +13,13 @@ from pathlib import Path
 
 from etcdkit.base.errors import EtcdError
 from tests.compare.cluster import LateLinks, running_links
-from tests.e2e.clusters.board import Board
-from tests.e2e.clusters.links import ProxiedLinks
-from tests.e2e.slow_disk import changing_disk, set_sync_ms
-from tests.harness_cluster import start_etcd_cluster
-from tests.memory_limit import NOT_ENFORCED, memory_limit
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.faults.board import Board
+from tests.support.faults.links import ProxiedLinks
+from tests.support.faults.slow_disk import changing_disk, set_sync_ms
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.memory_limit import NOT_ENFORCED, memory_limit
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 LARGE, THIRD = {0, 1}, 2
 MEMORY_BYTES = 256 * 2**20

@@ -15,12 +15,12 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.pb import rpc_pb2
-from tests.certificates import Authority
-from tests.clients.machine import go_etcd
-from tests.e2e.slow_disk import slow_disk
-from tests.harness import free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.certificates import Authority
+from tests.support.faults.slow_disk import slow_disk
+from tests.support.harness import free_port, start_etcd
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 PASSWORD = "not in any log"
 AUTO_JOIN = "--auto-join"

@@ -11,9 +11,9 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from etcdkit.base.errors import EtcdError
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 RIVALS_PER_CORE = int(os.environ.get("ETCDKIT_RIVALS", "10"))
 KEYS, VALUE_BYTES = 1300, 100_000

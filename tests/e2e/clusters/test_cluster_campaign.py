@@ -20,10 +20,10 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from sim.checks.linearizability import check_history
-from tests.clients.machine import go_etcd, released_etcd
-from tests.e2e.clusters.board import Board, running_board
-from tests.e2e.clusters.clients import Clients
-from tests.patience import PATIENCE_SECONDS
+from tests.support.faults.board import Board, running_board
+from tests.support.faults.clients import Clients
+from tests.support.machine import go_etcd, released_etcd
+from tests.support.patience import PATIENCE_SECONDS
 
 IS_LONG = "ETCDKIT_CLUSTER_ROUNDS" in os.environ
 ROUNDS = int(os.environ.get("ETCDKIT_CLUSTER_ROUNDS", "10"))

@@ -9,12 +9,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client
-from tests.founded import write_founding_log
-from tests.harness import free_port, start_etcd
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.both import Client
+from tests.support.founded import write_founding_log
+from tests.support.harness import free_port, start_etcd
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 # Where a stop waits for something in vain it gives up only after this (embed.etcd).
 WAITING_IN_VAIN: Final = "the disk did not finish in time"

@@ -11,9 +11,9 @@ from etcdkit.base.errors import EtcdError, MemberNotFound, TooManyLearners
 from etcdkit.base.ids import compute_member_id
 from etcdkit.throwaway.ports import free_port
 from tests.e2e.doctor.test_doctor import PATIENT, only
-from tests.e2e.repairs import REBUILT, put_keys, start_cluster, truncate_store
-from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.support.faults.repairs import REBUILT, put_keys, start_cluster, truncate_store
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 
 def try_both_roles(client):

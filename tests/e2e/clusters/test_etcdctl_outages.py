@@ -21,10 +21,10 @@ from etcdkit.client.rpc import caller
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.testing import EtcdCluster
 from tests.e2e.followers import Follower
-from tests.harness import clean_environment
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import clean_environment
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 INTERRUPTED = b"watch is interrupted (etcdserver: no leader); retrying\n"
 RESUMED = b"watch has resumed\n"

@@ -10,10 +10,10 @@ from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run
 from etcdkit.client.core.failure import timeout_error
 from etcdkit.client.rpc.client import RpcClient
-from tests.harness import free_port
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import free_port
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 @pytest.fixture

@@ -10,19 +10,19 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from tests.compat.discovery_host import MAKE_HOST, PREPARE
-from tests.e2e.repairs import check_same_keys, put_keys, read_keys, run_to_exit, start_cluster, start_until
-from tests.harness import clean_environment, free_port, read_page
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.faults.repairs import check_same_keys, put_keys, read_keys, run_to_exit, start_cluster, start_until
+from tests.support.harness import clean_environment, free_port, read_page
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.hosts.discovery_host import MAKE_HOST, PREPARE
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY, reference_binary
 
 OURS = ours_binary("etcd")
 WAITS = "waits for its peers before it bootstraps"
 # The host `b` gets its address only after `a` has begun to wait.
 BY_DNS = """
-serve_names() { sleep infinity | "$PYTHON" -m tests.name_server "$1" >names & names=$!; wait_for ready names; }
+serve_names() { sleep infinity | "$PYTHON" -m tests.support.name_server "$1" >names & names=$!; wait_for ready names; }
 wait_for() { until grep -qs "$1" $2; do sleep 0.1; done; }
 member() {
   "$ETCD" --name $1 --discovery-srv x.test --initial-advertise-peer-urls http://$1.x.test:2380 \\

@@ -7,13 +7,13 @@ import sys
 import pytest
 
 from etcdkit.base.errors import EtcdError
-from tests.harness import read_page
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import patient_client
-from tests.reference import reference_binary
-from tests.small_disk import MIB
+from tests.support.harness import read_page
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import patient_client
+from tests.support.reference import reference_binary
+from tests.support.small_disk import MIB
 
 
 def test_tls_and_a_password_hold_for_ours_and_the_real_one_and_after_a_restart(tmp_path):

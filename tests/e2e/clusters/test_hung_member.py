@@ -10,9 +10,9 @@ from etcdkit import Client, EtcdError
 from etcdkit.client.rpc import RpcClient
 from tests.e2e.followers import Follower
 from tests.e2e.python_followers import FollowerThread
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 PINGS: Final = ("--keepalive-time=200ms", "--keepalive-timeout=500ms")
 

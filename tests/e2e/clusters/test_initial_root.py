@@ -19,13 +19,13 @@ from etcdkit.base.log import close_logger
 from etcdkit.cli.etcd.start import EarlyExit, prepare
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as pb
-from tests.founded import write_founding_log
-from tests.harness import clean_environment, free_port, read_page
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import patient_client
-from tests.reference import reference_binary
+from tests.support.founded import write_founding_log
+from tests.support.harness import clean_environment, free_port, read_page
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import patient_client
+from tests.support.reference import reference_binary
 
 OURS = ours_binary("etcd")
 IN_USE = "has no effect, because the cluster has been in use; authentication is off"

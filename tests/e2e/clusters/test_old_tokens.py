@@ -8,10 +8,10 @@ import urllib.request
 
 import pytest
 
-from tests.harness import clean_environment
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import clean_environment
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 TTL_SECONDS = 3
 

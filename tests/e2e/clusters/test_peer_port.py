@@ -10,11 +10,11 @@ from etcdkit.base.errors import EtcdError, LearnerNotReady, Unhealthy
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb import v3election_pb2, v3lock_pb2
-from tests.certificates import Authority, Tls
-from tests.harness_cluster import STEADY_FLAG, RunningCluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import patient_client
+from tests.support.certificates import Authority, Tls
+from tests.support.harness_cluster import STEADY_FLAG, RunningCluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import patient_client
 
 
 class Site:

@@ -7,9 +7,9 @@ from urllib.request import Request, urlopen
 
 from etcdkit.base.errors import EtcdError
 from tests.compare.cluster import LateLinks, running_links
-from tests.e2e.clusters.links import STRANGER
-from tests.e2e.repairs import INSTALLED, break_store, put_keys, start_cluster
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.faults.links import STRANGER
+from tests.support.faults.repairs import INSTALLED, break_store, put_keys, start_cluster
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 FLAGS = ["--heartbeat-interval=750", "--election-timeout=7500"]
 

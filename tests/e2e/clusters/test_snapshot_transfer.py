@@ -7,11 +7,11 @@ from contextlib import contextmanager
 import pytest
 
 from etcdkit import EtcdError
-from tests.clients.machine import released_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
-from tests.reference import reference_binary
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import released_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
+from tests.support.reference import reference_binary
 
 SHORT_LOG = ("--experimental-snapshot-catchup-entries=5",)
 PROGRAMS = {

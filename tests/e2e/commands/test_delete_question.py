@@ -7,9 +7,9 @@ import subprocess
 import pytest
 
 from etcdkit.testing import EtcdServer
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 QUESTION = b'Delete all keys from "a" up to, but without, "z" (count: 2)? [y/N] '
 

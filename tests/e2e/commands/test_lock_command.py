@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from etcdkit.testing import EtcdCluster, EtcdServer, Link
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 # Prints three process IDs: of a child, of one that ignores SIGTERM, and of an orphan in another session.
 FAMILY = """

@@ -9,7 +9,7 @@ from etcdkit.admin.errors import AdminError
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run
 from etcdkit.testing import EtcdServer
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @pytest.fixture(scope="module")

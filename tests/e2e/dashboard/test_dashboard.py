@@ -11,15 +11,15 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.version import RELEASE
-from tests.browser import Browser, Page
-from tests.clients.machine import find_program, need
-from tests.dashboard_data import fill
 from tests.e2e import dashboard_walk as walk
-from tests.harness import clean_environment, start_etcd
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patient_client import patient_client
-from tests.reference import reference_binary
+from tests.support.browser import Browser, Page
+from tests.support.dashboard_data import fill
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.machine import find_program, need
+from tests.support.ours import ours_binary
+from tests.support.patient_client import patient_client
+from tests.support.reference import reference_binary
 
 
 @pytest.fixture

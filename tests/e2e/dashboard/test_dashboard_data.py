@@ -9,12 +9,12 @@ import pytest
 
 from etcdkit.client.keys.export_file import ExportWriter
 from etcdkit.pb.kv_pb2 import KeyValue
-from tests.browser import Browser
-from tests.clients.machine import find_program, need
 from tests.e2e import dashboard_walk as walk
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patient_client import patient_client
+from tests.support.browser import Browser
+from tests.support.harness import start_etcd
+from tests.support.machine import find_program, need
+from tests.support.ours import ours_binary
+from tests.support.patient_client import patient_client
 
 RELEASED_EXPORT = Path(__file__).with_name("dashboard_export.jsonl")
 EXPORTED = {b"/i/crlf": b"a=1\r\n", b"/i/empty": b"", b"/i/leased": b"x", b"/i/\xff\0": b"\0\xfe\xff"}

@@ -5,7 +5,7 @@ import json
 from contextlib import closing
 
 from etcdkit.testing import EtcdServer
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def test_the_page_is_asked_to_log_in_again_after_a_change_to_a_role(tmp_path):

@@ -12,11 +12,11 @@ import pytest
 from etcdkit.base.version import RELEASE
 from tests.compat.security.test_tls_cluster_real import wait_printed
 from tests.e2e.dashboard.test_dashboard import lent
-from tests.harness import clean_environment
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.needs("curl")
 

@@ -15,10 +15,10 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.e2e.slow_disk import slow_disk
-from tests.harness import EtcdProcess, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.faults.slow_disk import slow_disk
+from tests.support.harness import EtcdProcess, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 ROUNDS = int(os.environ.get("ETCDKIT_CRASH_ROUNDS", "30"))
 WRITERS = 4

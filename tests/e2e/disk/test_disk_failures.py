@@ -13,11 +13,11 @@ from typing import Any, Final
 import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client
 from tests.e2e.writers import Ledger, Writers
-from tests.harness import EtcdProcess, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import Client
+from tests.support.harness import EtcdProcess, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 MIB: Final = 1 << 20
 # The store then writes nothing while a test lasts: what fails is the log.

@@ -5,12 +5,12 @@ import subprocess
 
 import pytest
 
-from tests.harness import clean_environment, free_port, member_flags
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.small_disk import MIB, small_disk
-from tests.syscall_filter import filtered
+from tests.support.harness import clean_environment, free_port, member_flags
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.small_disk import MIB, small_disk
+from tests.support.syscall_filter import filtered
 
 
 def start_with_wal_dir(folder, wal_dir):

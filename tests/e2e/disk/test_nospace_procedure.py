@@ -8,10 +8,10 @@ from itertools import count
 import pytest
 
 import etcdkit
-from tests.clients.machine import released_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import released_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 MIB = 1 << 20
 VALUE = b"x" * 500

@@ -11,10 +11,10 @@ from typing import Any, Final
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client, Starter, run_restarting
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.both import Client, Starter, run_restarting
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 QUOTA_BYTES: Final = 4 * 1024 * 1024
 PUTS_MAX: Final = 200

@@ -10,10 +10,10 @@ from etcdkit.base.errors import NoSpace
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.schema import meta
-from tests.harness import free_port
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.support.harness import free_port
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 HOURLY = "--backend-batch-interval=1h"
 MB = 1_000_000

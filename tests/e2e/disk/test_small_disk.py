@@ -18,12 +18,12 @@ import pytest
 from etcdkit import Client, EtcdError
 from etcdkit.server.bootstrap.from_snapshot import check_digest
 from tests.e2e.writers import Ledger
-from tests.harness import start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.small_disk import MIB, small_disk
-from tests.unit.storage.stored import read_consistent_index
+from tests.support.harness import start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.small_disk import MIB, small_disk
+from tests.support.storage.stored import read_consistent_index
 
 STORE_BYTES = 16 * MIB
 DISK_BYTES = 64_000_000 + 5 * STORE_BYTES

@@ -6,9 +6,9 @@ import pytest
 
 from etcdkit.base.errors import NoSpace
 from etcdkit.client.rpc.client import RpcClient
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 PAGE = resource.getpagesize()
 

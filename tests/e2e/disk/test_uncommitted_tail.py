@@ -17,9 +17,9 @@ from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.wal.directory import FIRST_SEGMENT
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 ROUNDS = int(os.environ.get("ETCDKIT_TAIL_ROUNDS", "1"))
 LOGS = os.environ.get("ETCDKIT_TAIL_LOGS")

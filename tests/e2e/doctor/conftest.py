@@ -1,6 +1,6 @@
 import pytest
 
-from tests.clients.machine import need_binding
+from tests.support.machine import need_binding
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -28,13 +28,13 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.throwaway.ports import free_port
 from etcdkit.throwaway.target import Target
-from tests.certificates import Authority
-from tests.clients.machine import go_etcd
 from tests.e2e.diverged_store import replace_in_store
-from tests.e2e.slow_disk import slow_disk
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.certificates import Authority
+from tests.support.faults.slow_disk import slow_disk
+from tests.support.harness import start_etcd
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 # What holds for every cluster of a test, unless the test is about it.
 USUAL = "--skip=authentication"

@@ -11,11 +11,11 @@ from etcdkit.throwaway.target import Target
 from tests.e2e.client.test_shared_client_url import verdict_of_etcdctl
 from tests.e2e.doctor.test_doctor import PATIENT, SPEED, ctl, executable, grpc_proxy, only, put_many, report  # noqa: F401
 from tests.e2e.doctor.test_doctor_advice import connect, examine, restart
-from tests.harness import free_port
-from tests.harness_cluster import STEADY_FLAG, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.soak.health import watching_health
+from tests.support.harness import free_port
+from tests.support.harness_cluster import STEADY_FLAG, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 ABOUT_MEMBERS = only("quorum", "commits", "agreement", "members")
 PATIENT_DIAL = f"--dial-timeout={PATIENCE_SECONDS}s"

@@ -20,13 +20,13 @@ from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.throwaway.member import describe
-from tests.certificates import Authority
 from tests.e2e.diverged_store import replace_in_store
 from tests.e2e.doctor.test_doctor import PATIENT, ctl
-from tests.e2e.slow_disk import slow_disk
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.certificates import Authority
+from tests.support.faults.slow_disk import slow_disk
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 
 def connect(served, **settings):

@@ -22,17 +22,17 @@ from etcdkit.testing import EtcdCluster
 from etcdkit.throwaway.cluster import ClusterMember
 from etcdkit.throwaway.member import describe
 from etcdkit.throwaway.ports import free_port
-from tests.certificates import Authority
 from tests.e2e.client.test_shared_client_url import overview_of_etcdctl
 from tests.e2e.clusters.test_equal_member_ids import try_both_roles
 from tests.e2e.diverged_store import replace_in_store
 from tests.e2e.doctor.test_doctor import PATIENT, ctl, only
 from tests.e2e.doctor.test_doctor_advice import add_flags, flags_in, paste, restart, restore_member
-from tests.e2e.slow_disk import changing_disk, set_sync_ms
-from tests.harness_cluster import STEADY_FLAG
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import remove_member
+from tests.support.certificates import Authority
+from tests.support.faults.slow_disk import changing_disk, set_sync_ms
+from tests.support.harness_cluster import STEADY_FLAG
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import remove_member
 
 # Doctor waits this long for each member that is down. On a busy machine it is asked again.
 HASTY_SECONDS = 2

@@ -21,9 +21,9 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
 from etcdkit.throwaway.member import describe
 from tests.e2e.doctor.test_doctor import PATIENT, ctl, mend, only, report
-from tests.e2e.slow_disk import hanging_disk
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.faults.slow_disk import hanging_disk
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 # The certificates of a test expire soon, and a busy machine is slow.
 USUAL = "--skip=certificates,syncs,leader-changes"

@@ -13,11 +13,11 @@ import pytest
 from etcdkit.testing import EtcdServer
 from etcdkit.throwaway.ports import free_port
 from etcdkit.throwaway.target import Target
-from tests.clients.machine import go_etcd
 from tests.e2e.doctor.test_doctor import PATIENT, ctl, is_complete, mend, only, report
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patience import wait_until
+from tests.support.harness import start_etcd
+from tests.support.machine import go_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 
 STANDBY = only("standby")
 

@@ -17,11 +17,11 @@ import pytest
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb import v3election_pb2, v3lock_pb2
 from tests.e2e.limits.test_memory_budget import LIST, LIST_JSON, MIB, post
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.unit.transport import wire
-from tests.unit.transport.pair import IS_SERVER_ON_H2
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.transport import wire
+from tests.support.transport.pair import IS_SERVER_ON_H2
 
 REPEATS = 30
 LEASE = 7

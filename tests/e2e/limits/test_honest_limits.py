@@ -20,12 +20,12 @@ from h2.events import ResponseReceived
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.tls.connection import HANDSHAKE_SECONDS
 from etcdkit.transport.tls.handshake_limiter import HANDSHAKES_MAX
-from tests.compat.mixed import move_leader
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport import wire
-from tests.unit.transport.tls.secure import secure, settings_of
+from tests.support.compat.mixed import move_leader
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport import wire
+from tests.support.transport.secure import secure, settings_of
 
 OPEN_CALLS_MAX = 16_384
 MIB = 1 << 20

@@ -16,12 +16,20 @@ from collections.abc import Iterator
 import pytest
 
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.e2e.attacks.floods import FLOODS, STREAM_IDS, half_sent_uploads, huge_lengths, pings, rapid_reset, requests
-from tests.e2e.attacks.floods import settings as settings_flood
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport import wire
-from tests.unit.transport.echo_server import RunningServer, running_server
-from tests.unit.transport.pair import IS_SERVER_ON_H2
+from tests.support.faults.floods import (
+    FLOODS,
+    STREAM_IDS,
+    half_sent_uploads,
+    huge_lengths,
+    pings,
+    rapid_reset,
+    requests,
+)
+from tests.support.faults.floods import settings as settings_flood
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport import wire
+from tests.support.transport.echo_server import RunningServer, running_server
+from tests.support.transport.pair import IS_SERVER_ON_H2
 
 MEMORY_BYTES_MAX = 64 << 20
 SILENCE_SECONDS = 1.0

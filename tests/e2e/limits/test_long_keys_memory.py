@@ -3,10 +3,10 @@
 from contextlib import closing
 
 from etcdkit.client.rpc.request import watch_request
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
 from tests.soak.usage import MB, measure
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 ROUNDS, KEYS, KEY_BYTES = 30, 20, 250_000
 

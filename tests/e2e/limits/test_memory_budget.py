@@ -14,11 +14,11 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.patient_client import patient_client
-from tests.unit.transport import wire
+from tests.support.harness import start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patient_client import patient_client
+from tests.support.transport import wire
 
 MIB = 1 << 20
 RANGE = b"/etcdserverpb.KV/Range"

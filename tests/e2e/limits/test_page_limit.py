@@ -13,7 +13,7 @@ from etcdkit.client.rpc.request import range_request
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.rpc_table import PAGE_BYTES_FIELD
 from etcdkit.testing import EtcdServer
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 SMALL_KEYS, LARGE_KEYS, LARGE_BYTES = 530, 40, 500_000
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.unit.transport import wire
+from tests.support.harness import start_etcd
+from tests.support.ours import ours_binary
+from tests.support.transport import wire
 
 MAX_CONCURRENT_STREAMS: Final = 3
 REFUSED_STREAM: Final = 7

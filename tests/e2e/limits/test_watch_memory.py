@@ -14,11 +14,11 @@ from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.watch.unsynced import STEP_BYTES_MAX
 from tests.e2e.member.test_range_stream import address_of, resident_bytes, stream_bytes_max
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.patient_client import patient_client
-from tests.unit.transport import wire
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patient_client import patient_client
+from tests.support.transport import wire
 
 VALUES: Final = 64
 VALUE_BYTES: Final = 1_000_000

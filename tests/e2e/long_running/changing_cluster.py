@@ -14,11 +14,11 @@ import threading
 from pathlib import Path
 
 from etcdkit import Client, EtcdError
-from tests.certificates import Authority
-from tests.harness import clean_environment
-from tests.name_server import NameServer
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.certificates import Authority
+from tests.support.harness import clean_environment
+from tests.support.name_server import NameServer
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 DOMAIN = "etcd.test"
 ANY_MEMBER = f"https://{DOMAIN}:2379"

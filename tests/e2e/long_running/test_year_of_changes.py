@@ -18,7 +18,6 @@ import pytest
 
 from etcdkit import AsyncClient, Client, EtcdError
 from etcdkit.admin.archive.folder import list_archives
-from tests.compat.discovery_host import MAKE_HOST, PREPARE, can_make_a_host
 from tests.e2e.archives.test_archives import metrics, restore
 from tests.e2e.long_running.changing_cluster import (
     ANY_MEMBER,
@@ -32,9 +31,10 @@ from tests.e2e.long_running.changing_cluster import (
     Process,
     url_of,
 )
-from tests.harness import clean_environment
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY
+from tests.support.harness import clean_environment
+from tests.support.hosts.discovery_host import MAKE_HOST, PREPARE, can_make_a_host
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY
 
 ACCESS = {"user": LOGIN, "ca": CA, "cert": CERT, "key": KEY}
 FILES = f"--cacert={CA} --cert={CERT} --key={KEY}"

@@ -6,13 +6,13 @@ import sys
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from tests.certificates import Authority
-from tests.e2e.hosts import Hosts
-from tests.e2e.installation import PATIENT
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY
+from tests.support.certificates import Authority
+from tests.support.harness import clean_environment
+from tests.support.hosts.hosts import Hosts
+from tests.support.hosts.installation import PATIENT
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY
 
 PAGE = REPOSITORY / "docs/deploy/two-sites.md"
 FIRST_SITE = ("a1", "a2", "a3")

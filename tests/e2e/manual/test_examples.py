@@ -22,12 +22,12 @@ from typing import Final
 import pytest
 
 from etcdkit import Client
-from tests.clients.machine import need
 from tests.compat.v2.test_v2_keys_real import find_etcd34
-from tests.harness import EtcdProcess, clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import REPOSITORY
+from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.machine import need
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY
 
 pytestmark = pytest.mark.needs("curl")
 

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.console import read_dialogue, type_commands
 from tests.e2e.manual.test_readme import ALONE
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.harness import clean_environment
+from tests.support.manual.console import read_dialogue, type_commands
+from tests.support.ours import ours_binary
+from tests.support.reference import REPOSITORY, reference_binary
 
 PAGES = ("authentication", "compatibility", "monitoring", "secure-cluster", "troubleshooting")
 

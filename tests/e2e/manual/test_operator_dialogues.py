@@ -15,12 +15,6 @@ from typing import Final
 
 import pytest
 
-from tests.certificates import HERE, Authority
-from tests.clients.installed import read_variables
-from tests.clients.machine import UNPACKED, need
-from tests.e2e.console import read_dialogue
-from tests.e2e.hosts import Hosts
-from tests.e2e.installation import Installation, install
 from tests.e2e.operator_dialogues import (
     ADD_A_MEMBER,
     FIVE_SECONDS_LATER,
@@ -34,7 +28,13 @@ from tests.e2e.operator_dialogues import (
     RESTORED,
     TLS,
 )
-from tests.ours import ours_binary
+from tests.support.certificates import HERE, Authority
+from tests.support.hosts.hosts import Hosts
+from tests.support.hosts.installation import Installation, install
+from tests.support.hosts.installed import read_variables
+from tests.support.machine import UNPACKED, need
+from tests.support.manual.console import read_dialogue
+from tests.support.ours import ours_binary
 
 # The last one is for what does not get as far as a cluster.
 HOSTS: Final = {

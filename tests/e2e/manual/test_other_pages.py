@@ -14,12 +14,12 @@ from typing import Final
 
 import pytest
 
-from tests.e2e.console import read_dialogue, type_commands
 from tests.e2e.manual.test_readme import ALONE
-from tests.e2e.page_blocks import Block, blocks_without_test
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.reference import REPOSITORY
+from tests.support.harness import clean_environment
+from tests.support.manual.console import read_dialogue, type_commands
+from tests.support.manual.page_blocks import Block, blocks_without_test
+from tests.support.ours import ours_binary
+from tests.support.reference import REPOSITORY
 
 pytestmark = pytest.mark.needs("namespaces", "curl")
 
@@ -60,7 +60,7 @@ KEY=/registry/configmaps/default/settings
 printf 'k8s\0\n\017\n\02v1\022\011ConfigMap\022\014\n\n\n\010settings' | etcdctl put $KEY
 """,
     "docs/reference/cli.md": """
-tail -f /dev/null | python -m tests.name_server '{
+tail -f /dev/null | python -m tests.support.name_server '{
   "_etcd-client._tcp.example.org SRV": ["0 0 2379 infra1.example.org."],
   "infra1.example.org A": ["10.0.0.1"]}' >names & disown
 until grep ready names; do sleep 0.1; done

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.console import read_dialogue, type_commands
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.reference import REPOSITORY, reference_binary
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.manual.console import read_dialogue, type_commands
+from tests.support.ours import ours_binary
+from tests.support.reference import REPOSITORY, reference_binary
 
 TUTORIAL = "docs/start/tutorial.md"
 DEFAULT_ENDPOINT = "127.0.0.1:2379"

@@ -7,10 +7,10 @@ import pytest
 
 from tests.e2e.doctor.test_doctor import only
 from tests.e2e.manual.sites import ADDRESSES, FIRST_SITE, follow, open_machines, read_steps
-from tests.e2e.slow_disk import slow_disk
-from tests.memory_limit import memory_limit
-from tests.patience import wait_until
-from tests.reference import reference_binary
+from tests.support.faults.slow_disk import slow_disk
+from tests.support.memory_limit import memory_limit
+from tests.support.patience import wait_until
+from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.needs("namespaces", "ip", "curl")
 

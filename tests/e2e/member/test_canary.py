@@ -24,11 +24,11 @@ import pytest
 
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.auth_operations import Player, Seen, Step
-from tests.harness import clean_environment
-from tests.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.auth_operations import Player, Seen, Step
+from tests.support.harness import clean_environment
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 # There are snapshots, and requests would be logged as slow where that is done.
 FLAGS: Final = (

@@ -7,9 +7,9 @@ from etcdkit import Client
 from etcdkit.pb import raft_internal_pb2, rpc_pb2
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_PROP
-from tests.harness import free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 def propose_put(peer_port, header, key):

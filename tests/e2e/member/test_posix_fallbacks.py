@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness import read_page
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY
+from tests.support.harness import read_page
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import REPOSITORY
 
 LIKE_MACOS = {"PYTHONPATH": str(Path(__file__).parent / "like_macos")}
 MINIMAL_PYTHON = {"PYTHONPATH": str(Path(__file__).parent / "minimal_python")}

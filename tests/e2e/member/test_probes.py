@@ -9,12 +9,12 @@ from typing import Final
 import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client
-from tests.e2e.repairs import WAITING, break_store, put_keys, start_cluster, start_until
-from tests.harness import free_port, start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.both import Client
+from tests.support.faults.repairs import WAITING, break_store, put_keys, start_cluster, start_until
+from tests.support.harness import free_port, start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 READY: Final = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n"
 

@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
-from tests.harness import clean_environment, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.needs("namespaces", "ps", "lsof")
 

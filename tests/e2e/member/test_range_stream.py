@@ -18,12 +18,12 @@ from etcdkit.base.errors import UNIMPLEMENTED, Compacted, EtcdError
 from etcdkit.base.host.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
-from tests.harness import EtcdProcess, clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.patient_client import patient_async_client, patient_client
-from tests.reference import reference_binary
-from tests.unit.transport import wire
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patient_client import patient_async_client, patient_client
+from tests.support.reference import reference_binary
+from tests.support.transport import wire
 
 PATH: Final = b"/etcdserverpb.KV/RangeStream"
 VALUES: Final = 256

@@ -10,10 +10,10 @@ import pytest
 
 import etcdkit
 from etcdkit.base.version import RELEASE
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.released.stored_data import DIRECT
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 ADVICE = "restart this member"
 RECORD = f"etcdkit-{RELEASE}.dist-info/RECORD"

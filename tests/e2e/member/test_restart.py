@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.both import Client, Starter, run_restarting
-from tests.compat.directories import State, look, write
-from tests.harness import EtcdProcess
+from tests.support.compat.both import Client, Starter, run_restarting
+from tests.support.compat.directories import State, look, write
+from tests.support.harness import EtcdProcess
 
 LIVES: Final = 7
 MAX_SNAPSHOTS: Final = 3

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 from etcdkit.cli.etcd.process import set_process_name
-from tests.harness import read_page, start_etcd
-from tests.harness_cluster import STEADY_FLAG, start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.syscall_filter import CALLS, filtered
+from tests.support.harness import read_page, start_etcd
+from tests.support.harness_cluster import STEADY_FLAG, start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.syscall_filter import CALLS, filtered
 
 # The calls of systemd's group @resources that change a priority or a limit.
 RESOURCES = "setpriority setrlimit ioprio_set sched_setaffinity sched_setattr sched_setparam sched_setscheduler".split()

@@ -12,11 +12,11 @@ import pytest
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
-from tests.compat.both import Client, Starter, path_of, run_restarting
 from tests.e2e.writers import Ledger, Writers
-from tests.harness import EtcdProcess, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.both import Client, Starter, path_of, run_restarting
+from tests.support.harness import EtcdProcess, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 def start_ours(folder: Path, *flags: str, ports: tuple[int, int] | None = None, wait: bool = True) -> EtcdProcess:

@@ -13,10 +13,10 @@ import pytest
 from etcdkit import Client, EtcdError
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.collector import Collector, attributes_of, traceparent
-from tests.harness import free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.collector import Collector, attributes_of, traceparent
+from tests.support.harness import free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 ALL = "--distributed-tracing-sampling-rate=1000000"
 

@@ -4,11 +4,11 @@ import re
 import socket
 from urllib.request import Request, urlopen
 
-from tests.compat.v2_auth_calls import basic
-from tests.compat.v2_http import ask_once
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.compat.v2_auth_calls import basic
+from tests.support.compat.v2_http import ask_once
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 WARNING = "v3 authentication closes the v2 API"
 

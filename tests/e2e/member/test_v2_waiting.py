@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.e2e.member.test_range_stream import resident_bytes
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 WAITING: Final = 10_000
 # 7.5 were measured; etcd 3.4 takes 29.

@@ -10,12 +10,12 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from etcdkit import Client
-from tests.browser import Browser
-from tests.clients.machine import find_program, need
-from tests.compat.proxies import running_proxy
-from tests.harness import free_port, read_page, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.browser import Browser
+from tests.support.compat.proxies import running_proxy
+from tests.support.harness import free_port, read_page, start_etcd
+from tests.support.machine import find_program, need
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 # Returns the names of the attempts that have obtained the secret. "c2VjcmV0" is "secret", and "a2V5" is "key".
 ATTEMPTS = """async (member) => {

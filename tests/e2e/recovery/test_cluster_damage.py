@@ -18,7 +18,7 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.server.datadir.record import RecordFile
 from tests.e2e.recovery.test_store_damage import FIRST, damage_file, flip_bit, overwrite_sector, shorten, swap_pages
-from tests.e2e.repairs import (
+from tests.support.faults.repairs import (
     INSTALLED,
     REBUILT,
     accept_store,
@@ -28,7 +28,7 @@ from tests.e2e.repairs import (
     start_cluster,
     store_of,
 )
-from tests.patience import wait_until
+from tests.support.patience import wait_until
 
 TRIALS = int(os.environ.get("ETCDKIT_DAMAGE_TRIALS", "3"))
 READY = "ready to serve client requests"

@@ -8,9 +8,17 @@ import subprocess
 
 import pytest
 
-from tests.clients.machine import released_etcd
-from tests.e2e.repairs import CONFIRMED, check_same_keys, put_keys, run_to_exit, start_cluster, start_until, store_of
-from tests.ours import ours_binary
+from tests.support.faults.repairs import (
+    CONFIRMED,
+    check_same_keys,
+    put_keys,
+    run_to_exit,
+    start_cluster,
+    start_until,
+    store_of,
+)
+from tests.support.machine import released_etcd
+from tests.support.ours import ours_binary
 
 
 def run_v2(member, *words):

@@ -31,14 +31,14 @@ from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, OVERFLOW, Page
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema.revisions import is_tombstone
 from etcdkit.storage.wal import Wal, WalSnapshot, read_contents, valid_snapshot_entries
-from tests.compat.both import Client
-from tests.compat.directories import look, write
 from tests.e2e import damage
 from tests.e2e.damage import Damage
-from tests.e2e.repairs import GATE_OFF, wait_committed
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import Client
+from tests.support.compat.directories import look, write
+from tests.support.faults.repairs import GATE_OFF, wait_committed
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 KEYS: Final = 1500
 Values = dict[bytes, bytes]

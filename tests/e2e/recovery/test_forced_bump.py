@@ -3,7 +3,7 @@
 import pytest
 
 from etcdkit.base.errors import Compacted
-from tests.e2e.repairs import (
+from tests.support.faults.repairs import (
     INSTALLED,
     REBUILT,
     check_same_keys,
@@ -13,9 +13,9 @@ from tests.e2e.repairs import (
     store_of,
     truncate_store,
 )
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.reference import reference_binary
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.reference import reference_binary
 
 BUMP = 1_000_000_000
 OURS = ours_binary("etcd")

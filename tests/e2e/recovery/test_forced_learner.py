@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.clients.machine import released_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import released_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 @pytest.mark.parametrize("was_forced_by", [None, "1.0.0"])

@@ -3,11 +3,11 @@
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import open_member
+from tests.support.event_loop import run
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.member_on_disk import open_member
 
 
 def test_the_refusal_names_the_flag_and_leaves_no_log(tmp_path):

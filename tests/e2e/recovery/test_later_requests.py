@@ -12,10 +12,10 @@ from etcdkit import Client, admin
 from etcdkit.admin.archive.contents import Contents
 from etcdkit.server.datadir.layout import DataDir
 from tests.e2e import damage
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 DB = "member/snap/db"
 ALL_KEYS = {b"old", b"new", b"newer"}

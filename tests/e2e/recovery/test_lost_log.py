@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from tests.e2e.repairs import (
+from tests.support.faults.repairs import (
     GATE_OFF,
     break_store,
     check_same_keys,
@@ -18,8 +18,8 @@ from tests.e2e.repairs import (
     start_cluster,
     start_until,
 )
-from tests.patience import wait_until
-from tests.reference import reference_binary
+from tests.support.patience import wait_until
+from tests.support.reference import reference_binary
 
 EXISTING = "--initial-cluster-state=existing"
 GOES_ON = "goes on under its old ID"

@@ -9,11 +9,11 @@ from etcdkit.embed import open_server
 from etcdkit.server.bootstrap.from_snapshot import restore
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import IDENTITY, open_member
+from tests.support.event_loop import run
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.member_on_disk import IDENTITY, open_member
 
 
 async def live(data_dir, wal_dir, puts=0):

@@ -6,9 +6,9 @@ import pytest
 
 from etcdkit.admin.archive.verify import verify_archive
 from etcdkit.cli.etcdutl.main import run as etcdutl
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.reference import reference_binary
+from tests.support.harness import start_etcd
+from tests.support.ours import ours_binary
+from tests.support.reference import reference_binary
 from tests.unit.base.disk.test_folders import USER, needs_root
 
 

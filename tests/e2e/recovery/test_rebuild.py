@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.base.errors import TooManyLearners
 from etcdkit.throwaway.ports import free_port
-from tests.e2e.repairs import (
+from tests.support.faults.repairs import (
     GATE_OFF,
     REBUILT,
     accept_store,
@@ -19,8 +19,8 @@ from tests.e2e.repairs import (
     start_cluster,
     truncate_store,
 )
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.small_disk import MIB
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.small_disk import MIB
 
 
 def rebuild(member, *flags):

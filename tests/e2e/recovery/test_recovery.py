@@ -10,10 +10,10 @@ from pathlib import Path
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.reader import BoltReader
-from tests.compat.both import Client
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.compat.both import Client
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 SECTOR_BYTES = 512
 

@@ -11,7 +11,7 @@ import shutil
 import pytest
 
 from etcdkit.server.datadir.layout import DataDir
-from tests.e2e.repairs import (
+from tests.support.faults.repairs import (
     check_same_keys,
     diverge,
     forget_history,
@@ -21,10 +21,10 @@ from tests.e2e.repairs import (
     store_of,
     truncate_store,
 )
-from tests.harness import read_page
-from tests.patience import wait_until
-from tests.unit.server.datadir.members import shorten_logs
-from tests.unit.server.datadir.repair_model import CORRUPT, FULL, SHORT, WRONG, Model, first_state, list_clusters
+from tests.support.harness import read_page
+from tests.support.patience import wait_until
+from tests.support.server.members import shorten_logs
+from tests.support.server.repair_model import CORRUPT, FULL, SHORT, WRONG, Model, first_state, list_clusters
 
 PATHS = int(os.environ.get("ETCDKIT_MODEL_PATHS", "2"))
 

@@ -5,11 +5,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from etcdkit import Client
-from tests.clients.machine import released_etcd
-from tests.e2e.repairs import REBUILT, put_keys, store_of
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.faults.repairs import REBUILT, put_keys, store_of
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.machine import released_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 MIB = 1 << 20
 PUTS = 200

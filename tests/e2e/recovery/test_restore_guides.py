@@ -5,11 +5,11 @@ import subprocess
 
 import pytest
 
-from tests.e2e.repairs import check_same_keys, put_keys, read_keys, run_to_exit, start_cluster, start_until
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.faults.repairs import check_same_keys, put_keys, read_keys, run_to_exit, start_cluster, start_until
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 BUMP = 1_000_000_000
 ETCDUTL, ETCDCTL = ours_binary("etcdutl"), ours_binary("etcdctl")

@@ -17,8 +17,7 @@ from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.datadir.record import RecordFile
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.clients.machine import go_etcd
-from tests.e2e.repairs import (
+from tests.support.faults.repairs import (
     CONFIRMED,
     FLAGS,
     GATE_OFF,
@@ -44,11 +43,12 @@ from tests.e2e.repairs import (
     store_of,
     truncate_store,
 )
-from tests.harness import read_page
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
-from tests.small_disk import MIB
-from tests.unit.storage.stored import change_in_place, empty_key_in_place
+from tests.support.harness import read_page
+from tests.support.machine import go_etcd
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
+from tests.support.small_disk import MIB
+from tests.support.storage.stored import change_in_place, empty_key_in_place
 
 RESCUE = "etcdutl snapshot restore"
 

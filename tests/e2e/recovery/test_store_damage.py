@@ -18,12 +18,12 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.storage.bolt.reader import BoltReader
 from tests.e2e.damage import SECTOR_BYTES, cut_off_unused_space
-from tests.e2e.repairs import GATE_OFF
-from tests.harness import read_page, start_etcd
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.unit.storage.stored import change_in_place
+from tests.support.faults.repairs import GATE_OFF
+from tests.support.harness import read_page, start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.storage.stored import change_in_place
 
 FIRST = int(os.environ.get("ETCDKIT_DAMAGE_FIRST", "0"))
 TRIALS = int(os.environ.get("ETCDKIT_DAMAGE_TRIALS", "10"))

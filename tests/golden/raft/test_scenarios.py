@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[3]
 if str(ROOT) not in sys.path:
     sys.path.insert(0, str(ROOT))
 
-from tests.clients.machine import lack  # noqa: E402
+from tests.support.machine import lack  # noqa: E402
 from tools import scenarios  # noqa: E402
 from tools.scenario.script import parse  # noqa: E402
 

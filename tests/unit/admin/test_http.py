@@ -15,9 +15,9 @@ from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, exchan
 from etcdkit.base.go.urls import parse_url
 from etcdkit.client.tls import default_context
 from etcdkit.transport.http1.request_head import HttpAnswer
-from tests.certificates import Authority
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 
 NO_LIMITS = Limits(head=inf, whole=inf, dial=inf)

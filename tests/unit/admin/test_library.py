@@ -12,8 +12,8 @@ from etcdkit import Client, admin
 from etcdkit.admin import rolling_defrag
 from etcdkit.admin.archive.contents import Contents
 from etcdkit.testing import EtcdServer
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 
 class Saved(admin.AdminLog):

@@ -13,8 +13,8 @@ import pytest
 
 from etcdkit.admin.member_metrics import NoMetrics, read_resident_bytes
 from etcdkit.client.tls import default_context
-from tests.certificates import Authority
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @contextmanager

@@ -16,7 +16,7 @@ from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
 from etcdkit.cli.etcdctl.main import run
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdServer
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.unit.virtual_time import run_virtually
 
 HOUR = 3600

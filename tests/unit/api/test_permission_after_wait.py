@@ -9,10 +9,10 @@ from etcdkit.api.v3.local import LocalCall
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.state.request import proposal as kinds
+from tests.support.event_loop import run, until
 from tests.unit.api import waiting_places as places
 from tests.unit.api.v3.auth_calls import TokenCall
 from tests.unit.api.waiting_worlds import KEY, ROUTES, RPCS, V2World, V3World, open_world
-from tests.unit.event_loop import run, until
 
 
 def rpcs(words):

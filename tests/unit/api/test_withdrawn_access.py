@@ -17,13 +17,13 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.rpc_table import BIDI_STREAM, RPC_BY_NAME, UNARY, WAITING
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import AuthInfo
-from tests.harness import clean_environment, free_port
-from tests.ours import ours_binary
-from tests.patience import until
+from tests.support.event_loop import run
+from tests.support.harness import clean_environment, free_port
+from tests.support.ours import ours_binary
+from tests.support.patience import until
 from tests.unit.api import stream_clients as ways
 from tests.unit.api.v2.users import basic
 from tests.unit.api.waiting_worlds import NEW, OLD, V2World, V3World, open_world
-from tests.unit.event_loop import run
 
 SECRET = b"LATER-SECRET"
 RANGE = {"key": b"s", "range_end": b"t"}

@@ -15,10 +15,10 @@ from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.transport.grpc.channel import Channel
+from tests.support.event_loop import until
+from tests.support.server.running_server import running_services
 from tests.unit.api.v2.asking import JSON, V2Api
 from tests.unit.api.v2.users import basic
-from tests.unit.embed.running_server import running_services
-from tests.unit.event_loop import until
 
 OLD, NEW = (bcrypt.hashpw(password, bcrypt.gensalt(4)) for password in (b"old", b"new"))
 DENIAL = re.compile(

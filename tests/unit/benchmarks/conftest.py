@@ -4,7 +4,7 @@ import pytest
 
 from benchmarks.member import DEBIAN_ETCD, WITH_DEFAULTS, Contender
 from etcdkit.transport.http2.choice import find_binding_fault
-from tests.clients.machine import need, need_binding
+from tests.support.machine import need, need_binding
 
 
 @pytest.fixture(params=WITH_DEFAULTS)

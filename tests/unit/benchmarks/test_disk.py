@@ -9,7 +9,7 @@ from benchmarks import catalogue, disk, paired, volumes
 from benchmarks.member import Contender
 from benchmarks.runner import run_all
 from benchmarks.scenario import Workbench
-from tests.clients.machine import go_etcd
+from tests.support.machine import go_etcd
 
 
 @pytest.fixture

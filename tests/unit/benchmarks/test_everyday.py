@@ -13,7 +13,7 @@ from benchmarks.runner import run_all
 from benchmarks.scenario import Workbench, asking, revision_of
 from benchmarks.secured import with_client_certificates
 from etcdkit.pb import rpc_pb2 as pb
-from tests.clients.machine import go_etcd
+from tests.support.machine import go_etcd
 
 
 @pytest.fixture(scope="module")

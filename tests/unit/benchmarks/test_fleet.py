@@ -9,7 +9,7 @@ from benchmarks.member import Contender, running_member
 from benchmarks.scenario import Workbench, asking
 from benchmarks.secured import with_client_certificates
 from etcdkit.pb import rpc_pb2 as pb
-from tests.clients.machine import go_etcd
+from tests.support.machine import go_etcd
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.member import REPOSITORY
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def command(tmp_path: Path, *arguments: str) -> list[str]:

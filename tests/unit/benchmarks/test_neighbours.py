@@ -11,8 +11,8 @@ from benchmarks.member import REFERENCE_VARIABLE
 from benchmarks.neighbours import __main__ as table
 from benchmarks.neighbours.row_run import RowRun, longest_pause, slowest_work
 from benchmarks.neighbours.rows import ROWS, Neighbours, select
-from tests import memory_limit
-from tests.clients.machine import go_etcd, need_program
+from tests.support import memory_limit
+from tests.support.machine import go_etcd, need_program
 
 
 def test_the_rows_cover_all_pairs():

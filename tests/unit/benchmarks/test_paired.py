@@ -15,7 +15,7 @@ from benchmarks.member import OUR_FLAGS_VARIABLE, REPOSITORY, Contender
 from benchmarks.requests import H2loadWrites
 from benchmarks.scenario import Sample, Workbench
 from benchmarks.starts import Starts
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -8,7 +8,7 @@ import sys
 import tempfile
 
 from benchmarks.process import end_all, end_process, start_process
-from tests.reference import REPOSITORY
+from tests.support.reference import REPOSITORY
 
 SLEEPER = ["sleep", "1000"]
 

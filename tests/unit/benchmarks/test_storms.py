@@ -6,7 +6,7 @@ from benchmarks.member import Contender
 from benchmarks.scenario import Workbench
 from benchmarks.storms import STORMS, TOOL, Storm
 from benchmarks.tool_loads import TOOL_LOADS
-from tests.clients.machine import need
+from tests.support.machine import need
 
 
 @pytest.fixture(autouse=True)

@@ -14,7 +14,7 @@ from etcdkit.cli.etcdutl import table as utl
 from tests.compat.etcdctl import test_etcdctl_cluster_real, test_etcdctl_lock_real, test_etcdctl_real
 from tests.compat.security import test_etcdctl_auth_real
 from tests.compat.storage import test_etcdutl_real
-from tests.reference import REPOSITORY
+from tests.support.reference import REPOSITORY
 
 CTL_TESTS = (test_etcdctl_real, test_etcdctl_auth_real, test_etcdctl_cluster_real, test_etcdctl_lock_real)
 

@@ -16,10 +16,10 @@ import pytest
 
 import etcdkit
 from etcdkit.embed.libraries import INSTALL, SERVER_LIBRARIES, advice_for
-from tests.harness import EtcdProcess, clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY
+from tests.support.harness import EtcdProcess, clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import REPOSITORY
 
 # Each group of commands that ends by itself.
 COMMANDS: Final = """

@@ -10,7 +10,7 @@ from setuptools.config.pyprojecttoml import read_configuration
 
 import etcdkit
 from etcdkit.base import errors as etcd_errors
-from tests.reference import REPOSITORY
+from tests.support.reference import REPOSITORY
 from tools.public_api import read_public
 from tools.site_pages import public_names
 

@@ -12,8 +12,8 @@ from contextlib import nullcontext
 import pytest
 
 from etcdkit import AsyncClient, LeaseLost, put
-from tests.client_halves import HALVES, beside, block, done, enter, in_thread, leave
-from tests.patience import PATIENCE_SECONDS, until
+from tests.support.client_halves import HALVES, beside, block, done, enter, in_thread, leave
+from tests.support.patience import PATIENCE_SECONDS, until
 
 TTL = 600
 WORKS = "works"

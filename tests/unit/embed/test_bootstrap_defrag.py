@@ -13,8 +13,8 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import AUTH
-from tests.small_disk import MIB, small_disk
-from tests.unit.embed.running_server import make_config
+from tests.support.server.running_server import make_config
+from tests.support.small_disk import MIB, small_disk
 
 
 def holey_backend(directory: Path) -> Backend:

@@ -12,7 +12,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed.collector_pauses import watch_collections
 from etcdkit.server.metrics.source import Histograms
 from etcdkit.server.pauses import Pauses
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 
 
 @pytest.mark.parametrize(("seconds", "expected"), [(0.001, []), (0.5, [("garbage collection",)])])

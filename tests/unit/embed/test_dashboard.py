@@ -22,11 +22,11 @@ from etcdkit.embed.web_guard import known_hosts
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch
-from tests.certificates import Authority
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.embed.running_server import running_services
+from tests.support.certificates import Authority
+from tests.support.event_loop import run
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.running_server import running_services
 from tests.unit.embed.test_services import served
-from tests.unit.event_loop import run
 
 
 @pytest.mark.parametrize(("setting", "status"), [("loopback", 200), ("true", 200), ("false", 404)])

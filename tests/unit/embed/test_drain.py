@@ -11,10 +11,10 @@ from etcdkit.pb import health_pb2, rpc_pb2, v3lock_pb2
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.client_call import NEVER_SENT_TEXT
-from tests.harness import free_port, read_page
-from tests.patience import PATIENCE_SECONDS
+from tests.support.event_loop import run, until
+from tests.support.harness import free_port, read_page
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.embed.test_etcd import PUT, RANGE, channel_to, running
-from tests.unit.event_loop import run, until
 
 PUT_MESSAGE = rpc_pb2.PutRequest(key=b"k").SerializeToString()
 JSON_PUT = b'POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nContent-Length: 14\r\n\r\n{"key":"aw=="}'

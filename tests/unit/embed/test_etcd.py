@@ -29,10 +29,10 @@ from etcdkit.pb.rpc_pb2 import PutRequest, PutResponse, RangeRequest, RangeRespo
 from etcdkit.server.consensus.inline_sync import InlineSync
 from etcdkit.state.request import proposal as kinds
 from etcdkit.transport.grpc.channel import Channel
-from tests.founded import write_founding_log
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.embed.running_server import make_config
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.founded import write_founding_log
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.running_server import make_config
 from tests.unit.log_lines import Lines, logger_with
 
 PUT, RANGE = b"/etcdserverpb.KV/Put", b"/etcdserverpb.KV/Range"

@@ -11,9 +11,9 @@ from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest as Create
 from etcdkit.state.request import proposal as kinds
 from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run, until
 
 STREAMS = {
     b"/etcdserverpb.Watch/Watch",

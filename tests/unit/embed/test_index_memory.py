@@ -9,12 +9,12 @@ from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.embed.index_memory import ENOUGH, TOO_LITTLE, Headroom, estimate_bytes
 from etcdkit.state.mvcc.index import Index
 from etcdkit.state.mvcc.key_history import PUT, pack_record
-from tests.harness import read_page
-from tests.harness_cluster import start_etcd_cluster
-from tests.memory_limit import NOT_ENFORCED
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.small_disk import MIB
+from tests.support.harness import read_page
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.memory_limit import NOT_ENFORCED
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.small_disk import MIB
 
 
 @pytest.mark.parametrize(("keys", "key_bytes", "versions"), [(3000, 30, 1), (3000, 400, 2), (3, 30, 3000)])

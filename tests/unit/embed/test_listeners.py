@@ -18,11 +18,11 @@ from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.mux import Mux
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
-from tests.certificates import Authority
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.embed.running_server import make_config
-from tests.unit.event_loop import run
+from tests.support.certificates import Authority
+from tests.support.event_loop import run
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.running_server import make_config
 from tests.unit.log_lines import Lines, logger_with
 
 ANY_PORT = "http://127.0.0.1:0"

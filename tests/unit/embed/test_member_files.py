@@ -22,10 +22,10 @@ from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import AUTH
 from etcdkit.storage.wal import WalSnapshot
-from tests.exports import export_to_file
-from tests.unit.embed.running_server import make_config
+from tests.support.exports import export_to_file
+from tests.support.server.member_on_disk import IDENTITY
+from tests.support.server.running_server import make_config
 from tests.unit.log_lines import Lines, logger_with
-from tests.unit.server.member_on_disk import IDENTITY
 
 AT = 40
 KEY = b"key"

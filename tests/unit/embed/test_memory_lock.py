@@ -7,9 +7,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.harness import start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 LOCK = """
 import os, resource, sys

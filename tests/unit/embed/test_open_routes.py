@@ -18,11 +18,11 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.http1.fetch import fetch
-from tests.patience import PATIENCE_SECONDS
-from tests.patient_client import patient_async_client
-from tests.unit.embed.running_server import running_services
+from tests.support.event_loop import run
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patient_client import patient_async_client
+from tests.support.server.running_server import running_services
 from tests.unit.embed.test_services import served
-from tests.unit.event_loop import run
 
 PAGE = Path(__file__).parents[3] / "docs/deploy/security.md"
 NEEDS_LOGIN = re.compile(rb"user name is empty|permission denied|needs a valid token")

@@ -16,8 +16,8 @@ from etcdkit.server.requests.quota import QUOTA_BYTES_DEFAULT
 from etcdkit.server.upkeep.auto_compaction import AutoCompaction
 from etcdkit.state.auth.token_options import TokenOptionsError
 from etcdkit.state.request import proposal as kinds
-from tests.unit.embed.running_server import config_of, make_config, running_server
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import config_of, make_config, running_server
 
 
 def test_a_new_member_has_etcds_ids_and_takes_writes(tmp_path: Path) -> None:

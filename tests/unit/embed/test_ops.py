@@ -12,8 +12,8 @@ from etcdkit.base.errors import Stopped
 from etcdkit.embed.ops import ServerOps
 from etcdkit.pb.rpc_pb2 import NOSPACE, AlarmRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest
 from etcdkit.state.request import proposal as kinds
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.server.running_server import running_server
 
 
 def metrics(ops: ServerOps) -> dict[str, float]:

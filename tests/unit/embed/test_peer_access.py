@@ -5,7 +5,7 @@ import pytest
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.peer_access import PeerAccess
 from etcdkit.transport.tls import Credentials, TlsSettings
-from tests.certificates import Authority
+from tests.support.certificates import Authority
 
 HTTP, HTTPS, LOCAL = "http://10.0.0.1:1", "https://10.0.0.1:1", "http://127.0.0.1:1"
 CA, OTHER_CA = {"trusted_ca_file": "ca"}, {"trusted_ca_file": "other"}

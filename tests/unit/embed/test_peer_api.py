@@ -15,9 +15,9 @@ from etcdkit.state.members import Member
 from etcdkit.state.request import proposal as kinds
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 from etcdkit.transport.http1.server import HttpServer
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.running_server import running_server
 
 
 class PeerPort:

@@ -11,7 +11,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.errors import StartError
-from tests.certificate_table import openssl
+from tests.support.certificate_table import openssl
 
 LOG = logging.getLogger("test")
 HOSTS = ["127.0.0.1", "localhost"]

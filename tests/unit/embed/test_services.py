@@ -17,9 +17,9 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 from etcdkit.transport.mux import Mux
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.embed.running_server import running_server, running_services
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.running_server import running_server, running_services
 
 PORTS: dict[str, Any] = {
     "listen_client_urls": ("http://127.0.0.1:1",),

@@ -16,9 +16,9 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.bolt import import_bolt
-from tests.patience import wait_until
+from tests.support.event_loop import run
+from tests.support.patience import wait_until
 from tests.unit.embed.test_etcd import config_in
-from tests.unit.event_loop import run
 from tests.unit.log_lines import Lines, logger_with
 
 

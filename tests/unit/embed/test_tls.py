@@ -14,8 +14,8 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.validate import check_start
 from etcdkit.embed.tls import MemberTls
-from tests.certificates import Authority
-from tests.unit.transport.tls.secure import kept_log
+from tests.support.certificates import Authority
+from tests.support.transport.secure import kept_log
 
 HTTPS = ("https://127.0.0.1:1",)
 HTTP = ("http://127.0.0.1:1",)

@@ -11,8 +11,8 @@ from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.v2_api import build_v2_api
-from tests.unit.embed.running_server import config_of, running_server
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.server.running_server import config_of, running_server
 
 
 @pytest.mark.parametrize(

@@ -11,11 +11,11 @@ from etcdkit.base.errors import UNAVAILABLE, EtcdError, Stopped
 from etcdkit.pb.rpc_pb2 import RangeRequest, RangeResponse
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.pb.v3lock_pb2 import LockRequest
-from tests.certificates import SELF_SIGNED
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import SELF_SIGNED
+from tests.support.event_loop import run, until
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.embed.test_etcd import RANGE, channel_to, running
-from tests.unit.event_loop import run, until
 
 NAME = base64.b64encode(b"l").decode()
 GATEWAY_CALLS = {

@@ -6,9 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.unit.embed.running_server import running_services
+from tests.support.event_loop import run
+from tests.support.server.running_server import running_services
 from tests.unit.embed.test_services import get, read, served
-from tests.unit.event_loop import run
 
 
 def test_a_member_that_nobody_asks_by_http_builds_none(tmp_path: Path) -> None:

@@ -13,9 +13,9 @@ from etcdkit.base.log import silent_logger
 from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, probe
 from etcdkit.transport.dial.reasons import dial_text
 from etcdkit.transport.srv import SrvTarget
-from tests.certificates import Authority
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.proxy.behind import server
 
 

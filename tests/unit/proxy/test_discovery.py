@@ -12,8 +12,8 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.discovery import SrvSettings, discover_endpoints
 from etcdkit.transport.srv import Dns, LookupFailed, SrvTarget
-from tests.harness import free_port
-from tests.log_output import logger_to
+from tests.support.harness import free_port
+from tests.support.log_output import logger_to
 from tests.unit.proxy.behind import server
 
 

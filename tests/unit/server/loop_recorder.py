@@ -13,7 +13,7 @@ from etcdkit.server.consensus.interfaces import MessageSender
 from etcdkit.server.consensus.write_queue import INLINE_PROPOSALS_ALONE_MAX
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.request import proposal as kinds
-from tests.unit.server.member_on_disk import MemberOnDisk, open_member
+from tests.support.server.member_on_disk import MemberOnDisk, open_member
 
 DISK_THREAD = "etcd-disk"
 MANY = INLINE_PROPOSALS_ALONE_MAX + 1  # so many are written on the disk thread

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import RecordingNetwork, open_member
+from tests.support.event_loop import run
+from tests.support.server.member_on_disk import RecordingNetwork, open_member
 
 WALL_NS = 1_234_567_890 * 10**9
 

@@ -11,7 +11,7 @@ import pytest
 from etcdkit.server.core_wait import CoreWait, read_waited_seconds
 from etcdkit.server.metrics.source import Histograms
 from etcdkit.server.pauses import LOGGED_SECONDS, PAUSE_SECONDS, Pauses
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.log_lines import Lines, logger_with
 
 

@@ -8,7 +8,7 @@ import time
 
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.periodic import PeriodicTasks
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 
 PAUSES = Pauses({}, logging.getLogger(), time.monotonic)
 

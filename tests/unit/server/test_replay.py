@@ -20,10 +20,10 @@ from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.member_on_disk import open_member
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall
-from tests.unit.server.member_on_disk import open_member
 from tests.unit.server.snapshot.test_send import FOLLOWER, HeldNetwork, Leader
 
 LEASE = 7

@@ -19,9 +19,9 @@ from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import LEADERLESS_ELECTIONS_MAX
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.request import proposal as kinds
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import PEER_URL, make_config, running_server
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.running_server import PEER_URL, make_config, running_server
-from tests.unit.event_loop import run, until
 
 
 class Recorder:

@@ -13,8 +13,8 @@ from etcdkit.pb.rpc_pb2 import PutRequest, WatchCreateRequest, WatchResponse
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import LEADERLESS_ELECTIONS_MAX
 from etcdkit.state.request import proposal as kinds
-from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import PEER_URL, RecordingNetwork, open_member
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import PEER_URL, RecordingNetwork, open_member
 
 
 def test_watchers_get_changes_in_order(tmp_path: Path) -> None:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from etcdkit.pb.rpc_pb2 import LeaseGrantRequest, PutRequest
 from etcdkit.state.request import proposal as kinds
-from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import open_member
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import open_member
 
 
 def test_a_restart_finds_keys_leases_and_members(tmp_path: Path) -> None:

@@ -24,9 +24,9 @@ from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.schema.buckets import KEY
 from etcdkit.storage.wal.files import FREED_BYTES_MAX
-from tests.exports import export_to_file, save_stream
-from tests.patience import PATIENCE_SECONDS
-from tests.small_disk import MIB, small_disk
+from tests.support.exports import export_to_file, save_stream
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.small_disk import MIB, small_disk
 from tests.unit.storage.backend.jobs.defragmenting import poll_until
 
 STORE_BYTES = 8 * MIB

@@ -14,8 +14,8 @@ from etcdkit import Client
 from etcdkit.base.install.reinstall import describe_reinstall
 from etcdkit.base.version import RELEASE
 from etcdkit.testing import EtcdServer, installed
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import reference_binary
 
 SCRIPT = """
 import sys

@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def test_the_others_go_on_whatever_happens_to_one(etcd_cluster: EtcdCluster) -> None:

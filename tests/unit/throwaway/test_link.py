@@ -6,7 +6,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdServer, Link
-from tests.patient_client import patient_client
+from tests.support.patient_client import patient_client
 
 
 def test_a_client_behind_a_cut_link_hears_nothing(etcd_server: EtcdServer) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from etcdkit.throwaway.links import Links
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 # A cut link is silent for ever; nothing that is broken takes so long on one machine.
 SILENCE_SECONDS = 0.1

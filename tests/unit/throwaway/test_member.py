@@ -11,8 +11,8 @@ from etcdkit import EtcdError
 from etcdkit.testing import EtcdServer
 from etcdkit.throwaway.member import PORT_TAKEN, EtcdMember, NotStarted, describe
 from etcdkit.throwaway.program import Program
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 
 def test_a_member_that_ends_shows_its_log(tmp_path: Path) -> None:

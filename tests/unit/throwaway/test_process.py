@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.throwaway.process import Process
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.needs("ps")
 

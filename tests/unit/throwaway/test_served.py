@@ -18,7 +18,7 @@ from etcdkit.throwaway import member
 from etcdkit.throwaway.access import enable_authentication
 from etcdkit.throwaway.ports import HOST, free_port
 from etcdkit.throwaway.served import NotInstalled
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ import pytest
 from etcdkit import Client
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdServer
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def test_a_killed_server_comes_back_with_its_data(etcd_server: EtcdServer, etcd: Client) -> None:

@@ -9,7 +9,7 @@ from contextlib import ExitStack, closing
 
 from etcdkit.transport.acceptor import ACCEPTS_PER_TURN_MAX, RETRY_SECONDS
 from etcdkit.transport.listener import Listener
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 from tests.unit.log_lines import Lines, logger_with
 
 

@@ -8,9 +8,9 @@ import pytest
 
 from etcdkit.transport.grpc import Call, UnaryMethod
 from etcdkit.transport.http2.server import Session, make_endpoint
-from tests.unit.transport import wire
-from tests.unit.transport.flow.by_hand import ByHand
-from tests.unit.transport.pair import IS_SERVER_ON_H2, Recorder, ServerHooks, Wire
+from tests.support.transport import wire
+from tests.support.transport.by_hand import ByHand
+from tests.support.transport.pair import IS_SERVER_ON_H2, Recorder, ServerHooks, Wire
 
 METHOD, SCHEME, PATH = (b":method", b"POST"), (b":scheme", b"http"), (b":path", b"/s/Unary")
 AUTHORITY, KIND, TE = (b":authority", b"x:2379"), (b"content-type", b"application/grpc"), (b"te", b"trailers")

@@ -10,8 +10,8 @@ import pytest
 from etcdkit.transport import gil
 from etcdkit.transport.grpc import UnaryMethod
 from etcdkit.transport.http1.server import HttpServer
-from tests.e2e.attacks.floods import requests
-from tests.unit.transport.pair import Wire
+from tests.support.faults.floods import requests
+from tests.support.transport.pair import Wire
 from tests.unit.transport.test_turns import PATH, Served, opened_calls, slow, some
 
 CHUNKED_HEAD = b"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"

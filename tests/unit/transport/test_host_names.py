@@ -19,7 +19,7 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.http1.fetch import connect, fetch
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.transport.dead_address import dropping
 
 

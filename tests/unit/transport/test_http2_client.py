@@ -12,8 +12,8 @@ from etcdkit.transport.grpc.client_call import never_processed, unary_result
 from etcdkit.transport.http2 import client, outcome
 from etcdkit.transport.http2.choice import BINDING, find_binding_fault
 from etcdkit.transport.http2.pure.session import PureSession
-from tests.unit.transport import wire
-from tests.unit.transport.pair import Pair, Recorder
+from tests.support.transport import wire
+from tests.support.transport.pair import Pair, Recorder
 
 HEAD = wire.headers(1, wire.field(b":status", b"200"))
 TRAILERS = wire.headers(1, wire.field(b"grpc-status", b"0"), end=True)

@@ -14,8 +14,8 @@ from etcdkit.transport.grpc import GrpcServer
 from etcdkit.transport.http_bridge import BridgedGrpc, HttpBridge
 from etcdkit.transport.mux import Mux
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsServer
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport.tls.secure import LOG, settings_of
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.secure import LOG, settings_of
 
 pytestmark = pytest.mark.needs("curl")
 

@@ -12,7 +12,7 @@ from etcdkit.transport.grpc import Call, UnaryMethod
 from etcdkit.transport.grpc.client_call import ClientHooks
 from etcdkit.transport.http2.client import load_implementation
 from etcdkit.transport.http2.server import Session, make_endpoint
-from tests.unit.transport.pair import BASE, IS_SERVER_ON_H2, Recorder, ServerHooks, Wire
+from tests.support.transport.pair import BASE, IS_SERVER_ON_H2, Recorder, ServerHooks, Wire
 
 pytestmark = pytest.mark.skipif(IS_SERVER_ON_H2, reason="only the binding waits for the next request")
 

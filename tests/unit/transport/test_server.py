@@ -20,10 +20,10 @@ from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport import wire
-from tests.unit.transport.echo_server import LARGE_BYTES, RunningServer, http_app, methods, running_server
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport import wire
+from tests.support.transport.echo_server import LARGE_BYTES, RunningServer, http_app, methods, running_server
 
 
 @pytest.fixture(scope="module")
@@ -108,7 +108,7 @@ def refusal_text(server: RunningServer, block: bytes, body: bytes) -> bytes:
     """The grpc-message of the answer, decoded by our client."""
     from etcdkit.transport.grpc.client_call import ClientHooks
     from etcdkit.transport.http2.client import load_implementation
-    from tests.unit.transport.pair import CLIENT_LIMITS, Recorder, Wire
+    from tests.support.transport.pair import CLIENT_LIMITS, Recorder, Wire
 
     # A client session that believes it has asked stream 1, fed with what the server says to our own bytes.
     new_endpoint, new_session = load_implementation()

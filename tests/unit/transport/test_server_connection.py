@@ -11,9 +11,9 @@ from etcdkit.transport.http2.pure.server.connection import ServerConnection
 from etcdkit.transport.http2.pure.server.endpoint import ServerEndpoint
 from etcdkit.transport.http2.pure.server.methods import PureStreamMethod, PureUnaryMethod
 from etcdkit.transport.http2.pure.server.session import ServerSession
-from tests.unit.transport import wire
-from tests.unit.transport.flow.by_hand import ByHand, in_use
-from tests.unit.transport.pair import Recorder, ServerHooks, Wire
+from tests.support.transport import wire
+from tests.support.transport.by_hand import ByHand, in_use
+from tests.support.transport.pair import Recorder, ServerHooks, Wire
 
 OPENING = wire.PREFACE + wire.frame(wire.SETTINGS, 0, 0)
 

@@ -16,9 +16,9 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.grpc import Call
 from etcdkit.transport.http2.outcome import CONNECTION_LOST
 from etcdkit.transport.http2.server import Stream
-from tests.unit.transport import wire
-from tests.unit.transport.flow.by_hand import in_use
-from tests.unit.transport.pair import IS_SERVER_ON_H2, Pair, Recorder
+from tests.support.transport import wire
+from tests.support.transport.by_hand import in_use
+from tests.support.transport.pair import IS_SERVER_ON_H2, Pair, Recorder
 
 pytestmark = pytest.mark.usefixtures("http2")
 

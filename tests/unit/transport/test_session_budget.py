@@ -5,10 +5,10 @@ import random
 import pytest
 
 from etcdkit.transport.flow.stalls import IDLE_CHECKS_MAX
-from tests.patience import wait_until
-from tests.unit.transport import wire
-from tests.unit.transport.flow.by_hand import MIB, fill, in_use
-from tests.unit.transport.pair import IS_SERVER_ON_H2, Pair, Recorder
+from tests.support.patience import wait_until
+from tests.support.transport import wire
+from tests.support.transport.by_hand import MIB, fill, in_use
+from tests.support.transport.pair import IS_SERVER_ON_H2, Pair, Recorder
 
 INTERNAL_ERROR, REFUSED_STREAM = 2, 7
 

@@ -17,10 +17,10 @@ from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, StreamMethod, UnaryMethod
 from etcdkit.transport.http2.server import Session, make_endpoint
-from tests.e2e.attacks.floods import gzip_bombs, half_sent_uploads, huge_lengths, requests
-from tests.unit.transport import wire
-from tests.unit.transport.flow.by_hand import ByHand
-from tests.unit.transport.pair import IS_SERVER_ON_H2, ServerHooks, Wire
+from tests.support.faults.floods import gzip_bombs, half_sent_uploads, huge_lengths, requests
+from tests.support.transport import wire
+from tests.support.transport.by_hand import ByHand
+from tests.support.transport.pair import IS_SERVER_ON_H2, ServerHooks, Wire
 
 PATH = b"/s/Unary"
 SLOW_SECONDS = 0.005  # longer than a turn

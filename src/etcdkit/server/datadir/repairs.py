@@ -9,7 +9,7 @@
     the log has lost entries                    takes a new ID; else waits for all voters
 
 A start waits for peers that it has not asked yet, and decides again after each step. The changes to the record are
-here, too, so that tests/unit/server/datadir/repair_model.py explores them.
+here, too, so that tests/support/server/repair_model.py explores them.
 """
 
 from __future__ import annotations

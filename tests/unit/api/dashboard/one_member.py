@@ -11,8 +11,8 @@ from etcdkit.api.dashboard.member_calls import MemberCalls, PeerChannels
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.state.request import proposal as kinds
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.server.running_server import running_server
 
 
 def fields(**given: Any) -> Fields:

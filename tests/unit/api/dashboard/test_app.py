@@ -17,8 +17,8 @@ from etcdkit.api.dashboard.guard import HEADER, Guard
 from etcdkit.api.dashboard.member_calls import MemberCalls
 from etcdkit.api.dashboard.operations import CHANGES
 from etcdkit.base.errors import EtcdError, PermissionDenied, UserEmpty
+from tests.support.event_loop import run
 from tests.unit.api.dashboard.one_member import with_member
-from tests.unit.event_loop import run
 
 DASHBOARD = Dashboard(Guard("1", lambda host: host == "localhost"))
 HEADERS = {"host": "localhost", HEADER: "1"}

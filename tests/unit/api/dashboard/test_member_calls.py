@@ -14,9 +14,9 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity
-from tests.unit.embed.running_server import running_services
+from tests.support.event_loop import run
+from tests.support.server.running_server import running_services
 from tests.unit.embed.test_services import PORTS, served
-from tests.unit.event_loop import run
 
 
 async def no_metrics(member: rpc.Member) -> str:

@@ -9,7 +9,7 @@ from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.rpc.method import MAINTENANCE_DEFRAGMENT
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 
 WANTED = {"cluster_id": 0xA, "member_id": 1}
 OTHER = {"cluster_id": 0xA, "member_id": 2}

@@ -5,8 +5,8 @@ from etcdkit.base.errors import UNAVAILABLE, UNIMPLEMENTED, EtcdError, InvalidAu
 from etcdkit.client.rpc.traffic import NO_TOP_TEXT, TRAFFIC_TOP
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.traffic_pb2 import TopRequest, TopResponse, TopRow
+from tests.support.event_loop import run
 from tests.unit.api.dashboard.one_member import fields
-from tests.unit.event_loop import run
 
 
 class Members:

@@ -13,9 +13,9 @@ from etcdkit.api.v3.local import LocalMethods
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2.server import UnaryMethod
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
 from tests.unit.api.gateway.asgi import FakeClient
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run, until
 
 
 @asynccontextmanager

@@ -7,8 +7,8 @@ from uvicorn.protocols.utils import ClientDisconnected
 
 from etcdkit.api.gateway.exchange import Gone, HttpExchange, WebSocketExchange
 from etcdkit.api.gateway.origin import HttpOrigin
+from tests.support.event_loop import run
 from tests.unit.api.gateway.asgi import FakeClient
-from tests.unit.event_loop import run
 
 
 def test_http_body_and_answer() -> None:

@@ -15,8 +15,8 @@ from etcdkit.api.v3.local import LocalMethods
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.state.mvcc.key_value import kvs_prefix
 from etcdkit.transport.http2.server import UnaryMethod
+from tests.support.event_loop import run, until
 from tests.unit.api.gateway.asgi import FakeClient
-from tests.unit.event_loop import run, until
 
 VALUE = bytes(range(256)) * 200
 KEYS = 200

@@ -17,9 +17,9 @@ from etcdkit.api.gateway.paths import find_rpc
 from etcdkit.pb.rpc_pb2 import PutRequest, WatchResponse
 from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.transport.http1.server import HttpServer
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run, until
-from tests.unit.transport.flow.by_hand import in_use
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
+from tests.support.transport.by_hand import in_use
 
 VALUE = bytes(range(250)) * 4000
 SCHEMA = find_rpc("/v3/watch").response

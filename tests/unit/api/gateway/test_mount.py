@@ -8,9 +8,9 @@ from etcdkit.api.gateway.mount import gateway_routes
 from etcdkit.api.ops.app import build_ops_app
 from etcdkit.api.ops.web_guard import WebGuard
 from etcdkit.api.v3.local import LocalMethods
+from tests.support.event_loop import run
 from tests.unit.api.gateway.asgi import FakeClient
 from tests.unit.api.ops.asgi import FakeMember, call
-from tests.unit.event_loop import run
 
 
 def test_its_paths_are_below_its_prefixes_only() -> None:

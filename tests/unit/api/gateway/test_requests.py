@@ -9,8 +9,8 @@ import pytest
 from etcdkit.api.gateway.exchange import HttpExchange
 from etcdkit.api.gateway.go_json import JsonError
 from etcdkit.api.gateway.requests import WAITING_CHARACTERS_MAX, RequestReader
+from tests.support.event_loop import run
 from tests.unit.api.gateway.asgi import FakeClient
-from tests.unit.event_loop import run
 
 
 def unchanged(value):

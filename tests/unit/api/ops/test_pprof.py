@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness import EtcdProcess, free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import EtcdProcess, free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.api.ops.pprof_reader import read_profile
 
 SECONDS_MAX = PATIENCE_SECONDS

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 
 from etcdkit.api.ops.sampler import DEPTH_MAX, Sampler, stack_of
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.api.ops.pprof_reader import read_profile
 
 LOOKS = 20

@@ -13,8 +13,8 @@ from etcdkit.embed.etcd import Etcd
 from etcdkit.pb import auth_pb2, traffic_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.channel import Channel
-from tests.harness import free_port
-from tests.unit.embed.running_server import make_config
+from tests.support.harness import free_port
+from tests.support.server.running_server import make_config
 
 PASSWORD = b"SECRET-password"
 

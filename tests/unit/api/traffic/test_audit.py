@@ -17,9 +17,9 @@ from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb import v3election_pb2, v3lock_pb2
 from etcdkit.state.request import proposal as kinds
-from tests.certificates import Authority
+from tests.support.certificates import Authority
+from tests.support.event_loop import run, until
 from tests.unit.api.traffic.member import basic, running_member
-from tests.unit.event_loop import run, until
 
 LOCK = b"/v3lockpb.Lock/Lock"
 

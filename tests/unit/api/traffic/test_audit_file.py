@@ -16,8 +16,8 @@ from etcdkit.api.traffic import audit_file
 from etcdkit.api.traffic.audit_file import QUEUED_BYTES_MAX, AuditFile
 from etcdkit.base.log import format_line, silent_logger
 from etcdkit.base.log.rotation import LogRotation, RotatingFile
+from tests.support.event_loop import run, until
 from tests.unit.api.traffic.member import running_member
-from tests.unit.event_loop import run, until
 
 BATCH = (b'{"x":"' + b"x" * 1015 + b'"}\n') * 256
 

@@ -11,9 +11,9 @@ from etcdkit.client.rpc import method
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import health_pb2, v3lock_pb2
 from etcdkit.pb import rpc_pb2 as rpc
+from tests.support.event_loop import run
 from tests.unit.api.traffic.member import running_member
 from tests.unit.api.traffic.test_audit import LOCK, audited, brief
-from tests.unit.event_loop import run
 
 TOO_MANY = "etcdserver: too many requests"
 

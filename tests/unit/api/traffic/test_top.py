@@ -11,8 +11,8 @@ from etcdkit.client.rpc.traffic import TRAFFIC_TOP
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb import v3lock_pb2
 from etcdkit.pb.traffic_pb2 import TopRequest
+from tests.support.event_loop import run
 from tests.unit.api.traffic.member import running_member
-from tests.unit.event_loop import run
 
 
 def count(load, key, size=1, client=("10.0.0.1", b"")):

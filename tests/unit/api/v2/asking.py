@@ -20,8 +20,8 @@ from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.embed.v2_api import build_v2_api
 from etcdkit.server.server import Server
+from tests.support.server.running_server import config_of, running_server
 from tests.unit.api.gateway.asgi import FakeClient
-from tests.unit.embed.running_server import config_of, running_server
 
 FORM = {"content-type": "application/x-www-form-urlencoded"}
 JSON = {"content-type": "application/json"}

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import bcrypt
 
+from tests.support.event_loop import run
 from tests.unit.api.v2.asking import FORM, open_v2
 from tests.unit.api.v2.users import ROOT, basic, enable, put
-from tests.unit.event_loop import run
 
 ALL_GUESTS = {"role": "guest", "grant": {"kv": {"read": ["/*"], "write": ["/*"]}}}
 NO_GUESTS = {"role": "guest", "revoke": {"kv": {"read": ["/*"], "write": ["/*"]}}}

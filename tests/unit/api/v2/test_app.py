@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+from tests.support.event_loop import run, until
 from tests.unit.api.v2.asking import events_of, open_v2
-from tests.unit.event_loop import run, until
 
 
 def test_a_key_is_written_and_read(tmp_path: Path) -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from tests.support.event_loop import run
 from tests.unit.api.v2.asking import open_v2
 from tests.unit.api.v2.users import ROOT, enable, put
-from tests.unit.event_loop import run
 
 
 def test_a_user_is_made_changed_and_deleted(tmp_path: Path) -> None:

@@ -2,9 +2,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from tests.support.event_loop import run
 from tests.unit.api.v2.asking import open_v2
 from tests.unit.api.v2.users import enable
-from tests.unit.event_loop import run
 
 
 def test_it_is_where_members_of_etcd_keep_it(tmp_path: Path) -> None:

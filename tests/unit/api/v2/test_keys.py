@@ -4,8 +4,8 @@ import json
 from pathlib import Path
 
 from etcdkit.state.v2store.event import EVENT_HISTORY_MAX
+from tests.support.event_loop import run
 from tests.unit.api.v2.asking import events_of, open_v2
-from tests.unit.event_loop import run
 
 
 def test_errors_have_their_number_status_and_index(tmp_path: Path) -> None:

@@ -5,9 +5,9 @@ from pathlib import Path
 
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.request import proposal as kinds
+from tests.support.event_loop import run
+from tests.support.server.running_server import PEER_URL
 from tests.unit.api.v2.asking import JSON, V2Api, open_v2
-from tests.unit.embed.running_server import PEER_URL
-from tests.unit.event_loop import run
 
 
 def test_the_list_the_leader_and_their_urls(tmp_path: Path) -> None:

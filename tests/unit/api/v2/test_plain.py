@@ -23,11 +23,11 @@ from etcdkit.embed.v2_api import build_v2_api
 from etcdkit.server.server import Server
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.transport.http1.plain import PlainReader, PlainReply
-from tests.patience import PATIENCE_SECONDS
+from tests.support.event_loop import run
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.running_server import config_of, running_server
 from tests.unit.api.v2.asking import V2Api
 from tests.unit.api.v2.users import enable
-from tests.unit.embed.running_server import config_of, running_server
-from tests.unit.event_loop import run
 
 
 class Connection:

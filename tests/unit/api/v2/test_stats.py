@@ -3,8 +3,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+from tests.support.event_loop import run
 from tests.unit.api.v2.asking import open_v2
-from tests.unit.event_loop import run
 
 
 def test_a_leader_tells_of_itself_its_store_and_its_followers(tmp_path: Path) -> None:

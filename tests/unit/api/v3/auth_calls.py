@@ -13,9 +13,9 @@ from etcdkit.embed.grpc_methods import GrpcApi
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.auth_pb2 import Permission
 from etcdkit.server.server import Server
+from tests.support.event_loop import until
+from tests.support.server.running_server import running_server
 from tests.unit.api.v3.unary_call import UnaryCall
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import until
 
 
 class TokenCall(UnaryCall):

@@ -12,10 +12,10 @@ from etcdkit.api.dashboard.app import TOKEN_HEADER
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.auth_pb2 import User, UserAddOptions
 from etcdkit.storage.schema import buckets
+from tests.support.event_loop import until
+from tests.support.transport.by_hand import fill, in_use
 from tests.unit.api.v3.auth_calls import open_auth_world
 from tests.unit.api.v3.unary_call import UnaryCall
-from tests.unit.event_loop import until
-from tests.unit.transport.flow.by_hand import fill, in_use
 
 OFF = "authentication is not enabled"
 FAILED = "authentication failed, invalid user ID or password"

@@ -19,9 +19,9 @@ from etcdkit.pb.rpc_pb2 import (
     MemberUpdateRequest,
     MemberUpdateResponse,
 )
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import PEER_URL
 from tests.unit.api.v3.unary_call import UnaryCall, open_api
-from tests.unit.embed.running_server import PEER_URL
-from tests.unit.event_loop import run, until
 
 
 @pytest.mark.parametrize("linearizable", [True, False])

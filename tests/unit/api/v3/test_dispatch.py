@@ -15,8 +15,8 @@ from etcdkit.pb.rpc_pb2 import PutRequest, PutResponse
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
 from etcdkit.transport.grpc.call import Call
+from tests.support.event_loop import run, until
 from tests.unit.api.v3.unary_call import Api, UnaryCall, open_api
-from tests.unit.event_loop import run, until
 
 
 def test_each_call_gets_its_own_answer(tmp_path: Path) -> None:

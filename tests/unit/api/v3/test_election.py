@@ -10,9 +10,9 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.embed.grpc_methods import GrpcApi
 from etcdkit.pb import v3election_pb2 as pb
+from tests.support.event_loop import run
+from tests.support.server.running_server import running_server
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run
 
 
 async def ask(api: GrpcApi, method: str, request: Any, response: Any) -> Any:

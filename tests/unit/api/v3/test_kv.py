@@ -26,9 +26,9 @@ from etcdkit.pb.rpc_pb2 import (
     TxnRequest,
     TxnResponse,
 )
+from tests.support.event_loop import run, until
+from tests.support.transport.by_hand import fill, in_use
 from tests.unit.api.v3.unary_call import Api, UnaryCall, open_api
-from tests.unit.event_loop import run, until
-from tests.unit.transport.flow.by_hand import fill, in_use
 
 Choose = Callable[[Api], Callable[[Any], None]]
 

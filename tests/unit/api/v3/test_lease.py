@@ -16,8 +16,8 @@ from etcdkit.pb.rpc_pb2 import (
     PutRequest,
     PutResponse,
 )
+from tests.support.event_loop import run
 from tests.unit.api.v3.unary_call import Api, open_api
-from tests.unit.event_loop import run
 
 NOT_FOUND = (5, "etcdserver: requested lease not found")
 

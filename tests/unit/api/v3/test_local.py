@@ -10,8 +10,8 @@ from etcdkit.api.v3.local import HIGH_MARK_BYTES, LocalMethods
 from etcdkit.base.errors import UNAVAILABLE, UNIMPLEMENTED, EtcdError, NoLeader
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
+from tests.support.event_loop import run, until
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.event_loop import run, until
 
 ORIGIN = FakeCall(metadata={b"token": b"me"})
 

@@ -12,9 +12,9 @@ from etcdkit.embed.grpc_methods import GrpcApi
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.v3election_pb2 import CampaignRequest
 from etcdkit.pb.v3lock_pb2 import LockRequest, LockResponse, UnlockRequest
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run, until
 
 LOCK, UNLOCK = b"/v3lockpb.Lock/Lock", b"/v3lockpb.Lock/Unlock"
 

@@ -30,10 +30,10 @@ from etcdkit.pb.rpc_pb2 import (
     StatusResponse,
 )
 from etcdkit.storage.backend.store_version import READERS_MAX
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import config_of
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.unary_call import Api, UnaryCall, open_api
-from tests.unit.embed.running_server import config_of
-from tests.unit.event_loop import run, until
 
 
 async def raise_alarm(api: Api, alarm: int, member_id: int = 7) -> AlarmResponse:

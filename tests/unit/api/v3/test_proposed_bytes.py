@@ -19,11 +19,11 @@ from etcdkit.state.mvcc.validate import check_txn_request
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.reader import read_contents
-from tests.compat.encodings import encode_oddly, field
-from tests.compat.operations import generate
+from tests.support.compat.encodings import encode_oddly, field
+from tests.support.compat.operations import generate
+from tests.support.event_loop import run
+from tests.support.storage.machine import FIRST_REQUEST_ID, open_machine
 from tests.unit.api.v3.unary_call import open_api
-from tests.unit.event_loop import run
-from tests.unit.state.apply.machine import FIRST_REQUEST_ID, open_machine
 
 KEY = field(1, b"k")
 

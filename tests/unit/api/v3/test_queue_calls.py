@@ -10,9 +10,9 @@ from etcdkit.api.v3.queue_calls import QueueCalls
 from etcdkit.base.errors import UNKNOWN, EtcdError
 from etcdkit.client.rpc.method import KV_PUT
 from etcdkit.client.rpc.request import put_request, watch_request
+from tests.support.event_loop import run
+from tests.support.server.running_server import running_server
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run
 
 
 def test_errors_keep_their_text_and_lose_their_code(tmp_path: Path) -> None:

@@ -15,11 +15,11 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.rpc_pb2 import PutRequest, RangeRequest
 from etcdkit.server.server import Server
 from etcdkit.state.request import proposal as kinds
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
+from tests.support.transport import by_hand
 from tests.unit.api.v3.auth_calls import open_auth_world
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run, until
-from tests.unit.transport.flow import by_hand
 
 PATH = b"/etcdserverpb.KV/RangeStream"
 KEYS = 20

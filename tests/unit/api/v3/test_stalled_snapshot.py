@@ -8,11 +8,11 @@ import pytest
 from etcdkit.api.v3 import maintenance
 from etcdkit.base.errors import ABORTED
 from etcdkit.pb.rpc_pb2 import SnapshotResponse
-from tests.small_disk import MIB, small_disk
+from tests.support.event_loop import run, until
+from tests.support.small_disk import MIB, small_disk
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.test_maintenance import put
 from tests.unit.api.v3.unary_call import open_api
-from tests.unit.event_loop import run, until
 
 STORE_MIB = 8
 ENOUGH_MIB = STORE_MIB + 256 + 3

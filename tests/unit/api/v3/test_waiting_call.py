@@ -10,8 +10,8 @@ from etcdkit.base.errors import INTERNAL, UNKNOWN, EtcdError
 from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb import v3lock_pb2
 from etcdkit.transport.grpc.call import Call
+from tests.support.event_loop import run, until
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.event_loop import run, until
 
 parse = v3lock_pb2.LockRequest.FromString
 REQUEST = v3lock_pb2.LockRequest(name=b"l").SerializeToString()

@@ -25,9 +25,9 @@ from etcdkit.storage.backend import Backend
 from etcdkit.transport.flow.budget import MINIMUM_BYTES, Budget
 from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod
 from etcdkit.transport.grpc.channel import Channel
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.by_hand import MIB, fill, in_use
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.transport.flow.by_hand import MIB, fill, in_use
 
 Response = rpc_pb2.WatchResponse
 

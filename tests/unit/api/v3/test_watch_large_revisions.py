@@ -11,10 +11,10 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.answer import SLICE_KVS
 from etcdkit.state.watch.unsynced import MOMENT_TICKS
 from etcdkit.state.watch.watcher import SLOW_CLIENT_TICKS
+from tests.support.transport.by_hand import MIB, in_use
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.test_watch import create, fill_all, hear
 from tests.unit.api.v3.test_watch import server as server
-from tests.unit.transport.flow.by_hand import MIB, in_use
 
 # A revision is large by its previous values, or by the number of its changes.
 both_kinds = pytest.mark.parametrize("count", [16, SLICE_KVS + 1])

@@ -16,11 +16,11 @@ from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb.rpc_pb2 import WatchResponse
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.flow.budget import Budget
+from tests.support.transport.by_hand import MIB, in_use
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.test_watch import Turns, cancel, create
 from tests.unit.api.v3.test_watch_large_revisions import make_gateway_call
 from tests.unit.state.watch.fakes import FakeStore
-from tests.unit.transport.flow.by_hand import MIB, in_use
 
 KEYS = [bytes([letter]) for letter in b"abcdefghijkl"]
 

@@ -17,8 +17,8 @@ from etcdkit.api.v3.lease import LeaseApi
 from etcdkit.api.v3.maintenance import MaintenanceApi
 from etcdkit.embed.grpc_methods import make_txn_precheck
 from etcdkit.server.server import Server
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import until
+from tests.support.event_loop import until
+from tests.support.server.running_server import running_server
 
 Response = TypeVar("Response", bound=Message)
 

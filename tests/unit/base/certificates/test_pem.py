@@ -15,7 +15,7 @@ from etcdkit.base.certificates.pem import PemFile, normalize_pem, read_blocks
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.tls import client_context
 from etcdkit.client.options import make_ssl_context
-from tests.certificates import Authority
+from tests.support.certificates import Authority
 
 DIGITS = "QUJD" * 16
 BLOCK = f"-----BEGIN CERTIFICATE-----\n{DIGITS}\nQQ==\n-----END CERTIFICATE-----\n"

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.install.stale_build import NOTE, find_changed, warn_if_stale
-from tests.ours import ours_binary
+from tests.support.ours import ours_binary
 from tools.compiled import REPOSITORY, SUFFIX, Compiled
 
 SOURCE = "src/etcdkit/hot.py"

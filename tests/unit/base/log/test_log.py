@@ -33,8 +33,8 @@ from etcdkit.base.log import (
 )
 from etcdkit.base.log.output import LogOutputError, LogPipe
 from etcdkit.base.log.rotation import LogRotation, RotatingFile
-from tests.log_output import logger_to
-from tests.patience import PATIENCE_SECONDS
+from tests.support.log_output import logger_to
+from tests.support.patience import PATIENCE_SECONDS
 
 
 class Lines:

@@ -19,10 +19,10 @@ from etcdkit.state.auth.jwt_tokens import JwtTokens
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request import redacted_text
 from etcdkit.state.v2store.requests import RequestV2
-from tests.patience import PATIENCE_SECONDS
+from tests.support.event_loop import run, until
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.embed.test_etcd import PUT, RANGE, channel_to, config_in, put
-from tests.unit.event_loop import run, until
 
 
 def broken(*arguments, **keywords):

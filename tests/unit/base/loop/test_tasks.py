@@ -10,8 +10,8 @@ import pytest
 from etcdkit.base.errors import EtcdError, NoSpace
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.loop.tasks import TaskOwner, run_on_thread
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def test_an_exception_of_a_task_is_reported() -> None:

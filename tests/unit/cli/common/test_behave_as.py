@@ -26,9 +26,9 @@ from etcdkit.cli.etcdutl import table as etcdutl_table
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def run(program, *words, **variables):

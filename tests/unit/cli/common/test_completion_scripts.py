@@ -11,8 +11,8 @@ import pytest
 from etcdkit.cli.common.completion_command import SHELLS
 from etcdkit.cli.common.completion_scripts import script_for
 from etcdkit.cli.common.exits import Exit
-from tests.harness import clean_environment
-from tests.ours import ours_binary
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
 
 PROMPT = "what now? "
 TAB = "\t"

@@ -11,7 +11,7 @@ from etcdkit.cli.etcd.discovery_report import log_discovery_failed
 from etcdkit.embed.discovery.attempts import BAD_SIZE, DUPLICATE_ID, DUPLICATE_NAME, FULL
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import DiscoveryFailed
-from tests.log_output import logger_to
+from tests.support.log_output import logger_to
 
 
 class Kept:

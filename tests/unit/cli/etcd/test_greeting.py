@@ -11,9 +11,9 @@ import pytest
 
 from etcdkit.cli.etcd.greeting import greeting_text
 from etcdkit.embed.settings.config import Config
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def test_with_the_defaults_etcdctl_needs_no_flag():

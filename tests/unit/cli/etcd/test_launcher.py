@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 from etcdkit.cli.etcd.launcher import reserve_nothing
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def test_settings_of_the_tests_do_not_reach_a_member(tmp_path: Path) -> None:

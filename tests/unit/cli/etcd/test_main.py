@@ -20,9 +20,9 @@ import pytest
 
 from etcdkit import Client
 from etcdkit.cli.etcd.watchdog import IDLE_CHECK_SECONDS, WAITING_SECONDS_MIN
-from tests.certificates import Authority
-from tests.harness import clean_environment, free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority
+from tests.support.harness import clean_environment, free_port
+from tests.support.patience import PATIENCE_SECONDS
 
 READY = "ready to serve client requests"
 

@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from etcdkit.cli.programs import etcd, etcdutl
-from tests.clients.installed import Service, loopback
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment
+from tests.support.hosts.installed import Service, loopback
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 # All others end or stop Go's etcd, too. Its runtime reserves the real-time signals up to 34.
 NAMES = "USR1 USR2 PIPE ALRM CHLD CONT URG XCPU XFSZ VTALRM PROF WINCH IO PWR RTMAX"

@@ -13,8 +13,8 @@ from etcdkit.cli.etcd import watchdog
 from etcdkit.cli.etcd.watchdog import CHECK_SECONDS, IDLE_CHECK_SECONDS, ThreadUsage, Watchdog
 from etcdkit.server.metrics.source import Histograms
 from etcdkit.server.pauses import Pauses
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import REPOSITORY
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import REPOSITORY
 
 START = ThreadUsage(seconds=0.0, cpu_seconds=0.0, major_faults=0)
 

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives import serialization
 from etcdkit import Client
 from etcdkit.testing import EtcdServer
 from etcdkit.throwaway.certificates import Certificates
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def imported_by(code: str) -> set[str]:

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 from etcdkit.cli.etcdctl2.main import run
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def answer(record: object, status: int = 200, **headers: str) -> bytes:

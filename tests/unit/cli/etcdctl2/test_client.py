@@ -9,8 +9,8 @@ from time import monotonic
 import pytest
 
 from etcdkit.cli.etcdctl2.client import ClientError, ClientV2, ClusterUnavailable, CommandTimedOut, V2ClientRequest
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.admin.test_http import no_tls
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 

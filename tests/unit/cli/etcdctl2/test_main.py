@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 from etcdkit.base.version import VERSION
-from tests.harness import clean_environment
-from tests.ours import ours_binary
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, ctl, member_with
 
 NOBODY = "http://127.0.0.1:1"

@@ -9,7 +9,7 @@ import pytest
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, PANICKED, Exit
 from etcdkit.cli.etcdutl.command.hashkv import hash_file
 from etcdkit.cli.etcdutl.main import run
-from tests.unit.server.datadir.members import serve
+from tests.support.server.members import serve
 
 
 def failure_of(*words: str) -> tuple[int, str | None]:

@@ -5,7 +5,7 @@ import pytest
 from etcdkit.client.keys import export_file
 from etcdkit.client.keys.export_file import ExportWriter, InvalidLine, export_line, read_export
 from etcdkit.pb.kv_pb2 import KeyValue
-from tests.reference import REPOSITORY
+from tests.support.reference import REPOSITORY
 
 SAVED = (REPOSITORY / "tests/e2e/dashboard/dashboard_export.jsonl").read_text()
 KEYS = [

@@ -28,8 +28,8 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc import GrpcServer, StreamMethod, UnaryMethod
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
-from tests.patience import PATIENCE_SECONDS, until
-from tests.unit.transport import wire
+from tests.support.patience import PATIENCE_SECONDS, until
+from tests.support.transport import wire
 from tests.unit.transport.grpc.silent_server import silent_server
 
 SILENCE = "silence"

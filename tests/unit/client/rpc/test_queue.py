@@ -9,9 +9,9 @@ from pathlib import Path
 from etcdkit.api.v3.queue_calls import local_queue
 from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.pb import rpc_pb2
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run, until
 
 
 def test_places_are_taken_in_order_and_given_up(tmp_path: Path) -> None:

@@ -7,8 +7,8 @@ from etcdkit.client.usage import scan as scanning
 from etcdkit.client.usage.scan import UsageScan
 from etcdkit.client.usage.tally import UsageTally
 from etcdkit.pb import rpc_pb2 as rpc
+from tests.support.event_loop import run
 from tests.unit.api.dashboard.one_member import with_member
-from tests.unit.event_loop import run
 
 
 async def put_all(calls, keys, value=b"v"):

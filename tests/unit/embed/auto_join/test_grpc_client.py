@@ -7,9 +7,9 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed.auto_join.grpc_client import GrpcClusterClient
 from etcdkit.embed.settings.config import Config
 from etcdkit.transport.tls import TlsSettings
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
 
 WITH_TLS = (
     {"auto_join_trusted_ca_file": "ca"},

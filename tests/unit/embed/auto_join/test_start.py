@@ -16,10 +16,10 @@ from etcdkit.embed.settings.validate import check_config
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.storage.wal import Wal
 from etcdkit.transport.http1.fetch import HttpAnswer
-from tests.harness import free_port, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.patient_client import patient_client
+from tests.support.harness import free_port, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patient_client import patient_client
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from etcdkit.embed.discovery.dns import find_cluster_in_dns
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.transport.srv import Dns, LookupFailed, read_resolver
-from tests.name_server import NameServer
+from tests.support.name_server import NameServer
 
 DOMAIN = "example.test"
 OWN = "http://127.0.0.2:2380"

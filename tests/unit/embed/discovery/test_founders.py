@@ -12,8 +12,8 @@ from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 from etcdkit.transport.http1.server import HttpServer
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
 
 PLANNED = plan_new_cluster({name: (f"http://{name}:1",) for name in ("a", "b", "own")}, "own", "token")
 NO_DATA = HttpAnswer(503, {}, b"this member has no data yet\n")

@@ -15,9 +15,9 @@ from etcdkit.embed.discovery.attempts import BAD_SIZE, FULL, NO_SIZE, Refused
 from etcdkit.embed.discovery.v3 import discover_v3
 from etcdkit.embed.etcd import Etcd
 from etcdkit.embed.settings.config import Config
-from tests.patient_client import patient_async_client
-from tests.unit.embed.running_server import make_config
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.patient_client import patient_async_client
+from tests.support.server.running_server import make_config
 
 TOKEN = "/_etcd/registry/t"
 

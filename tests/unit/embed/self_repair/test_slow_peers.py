@@ -20,9 +20,9 @@ from etcdkit.server.membership.peer_requests import HASH_STEPS_PATH
 from etcdkit.state.members import Member
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.transport.http1.fetch import HttpAnswer
-from tests.patience import until
+from tests.support.event_loop import run
+from tests.support.patience import until
 from tests.unit.embed.test_peer_api import open_peer_port
-from tests.unit.event_loop import run
 from tests.unit.virtual_time import run_virtually
 
 OWN, PEER = Member(id=1, peer_urls=("http://own",)), Member(id=2, peer_urls=("http://peer",))

@@ -14,7 +14,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import GATES
 from etcdkit.embed.tls import MemberTls
 from etcdkit.transport.http1.fetch import connect
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.log_lines import Lines, logger_with
 
 SOURCES = ("flag", "variable", "file")

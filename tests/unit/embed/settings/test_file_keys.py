@@ -13,7 +13,7 @@ from etcdkit.embed.settings.errors import ConfigError
 from etcdkit.embed.settings.flag_table import BY_NAME, setting_flags
 from etcdkit.embed.settings.flags import parse_arguments
 from etcdkit.embed.settings.precedence import config_of_file
-from tests.go_file_keys import FLAG_NAMES, OTHER_NAMES, REFUSED, WITHOUT_EFFECT, nested
+from tests.support.go_file_keys import FLAG_NAMES, OTHER_NAMES, REFUSED, WITHOUT_EFFECT, nested
 
 # By kind of flag: a value in the file, and the same value on the command line.
 EXAMPLES = {

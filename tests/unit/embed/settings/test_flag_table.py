@@ -21,7 +21,7 @@ from etcdkit.embed.settings.flag_table import (
     setting_flags,
 )
 from etcdkit.embed.settings.flags import parse_value
-from tests.generators import load_generator
+from tests.support.generators import load_generator
 
 REPOSITORY = Path(__file__).resolve().parents[4]
 

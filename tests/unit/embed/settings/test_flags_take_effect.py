@@ -17,11 +17,11 @@ from etcdkit.embed.tls import _of_clients, _of_peers
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.tls import TlsSettings
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.wire import connect, read_to_end, read_until
 from tests.unit.log_lines import Lines, logger_with
-from tests.unit.transport.wire import connect, read_to_end, read_until
 
 FLAGS = (
     "--max-txn-ops=2",

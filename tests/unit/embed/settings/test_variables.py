@@ -10,7 +10,7 @@ from etcdkit.base.log import close_logger
 from etcdkit.embed.settings.errors import ConfigError, ShadowedVariable
 from etcdkit.embed.settings.flags import parse_arguments
 from etcdkit.embed.settings.variables import add_variables
-from tests.log_output import logger_to
+from tests.support.log_output import logger_to
 
 
 class Lines:

@@ -12,8 +12,8 @@ from etcdkit.proxy.gateway.gateway import TcpGateway
 from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.srv import SrvTarget
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.proxy.behind import ask_name, server
 
 

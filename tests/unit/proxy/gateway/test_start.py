@@ -13,9 +13,9 @@ from etcdkit.client.tls import default_context
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.discovery import SrvSettings
 from etcdkit.proxy.gateway.start import GatewaySettings, run_gateway
-from tests.certificates import Authority
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.proxy.behind import ask_name, server
 
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from etcdkit.transport.http2.server import UnaryMethod
-from tests.patience import until
+from tests.support.patience import until
+from tests.support.transport.by_hand import ByHand
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.transport.flow.by_hand import ByHand
 
 
 class ProxiedCall(FakeCall):

@@ -17,7 +17,7 @@ from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod, UnaryMethod
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsServer
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.api.v3.fake_call import FakeCall
 
 LIMITS: Final = MemberLimits(request_bytes_max=1000, answer_bytes_max=1000, keepalive=None, keepalive_timeout_seconds=1)

@@ -7,7 +7,7 @@ import asyncio
 from etcdkit.base.errors import NOT_FOUND, EtcdError
 from etcdkit.client.rpc.method import KV_PUT, SNAPSHOT_PATH
 from etcdkit.proxy.grpc.forwarding import Forwarding
-from tests.patience import until
+from tests.support.patience import until
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall, ask
 from tests.unit.proxy.grpc.scripted_member import open_members, scripted_member

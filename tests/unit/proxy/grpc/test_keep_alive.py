@@ -7,8 +7,8 @@ import asyncio
 from etcdkit.base.errors import UNAVAILABLE
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.keep_alive import KeepAliveProxy, ProxiedKeepAlive
-from tests.harness import free_port
-from tests.patience import until
+from tests.support.harness import free_port
+from tests.support.patience import until
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.proxy.grpc.scripted_member import open_members, scripted_member
 

@@ -22,10 +22,10 @@ from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.http2.server import UnaryMethod
-from tests.patience import until
+from tests.support.patience import until
+from tests.support.transport.by_hand import MIB, fill, in_use
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall, ask
 from tests.unit.proxy.grpc.scripted_member import LIMITS, ScriptedMember, open_members, scripted_member
-from tests.unit.transport.flow.by_hand import MIB, fill, in_use
 
 Ask = Callable[[bytes, Message], Coroutine[None, None, bytes]]
 READ = build.range_request(b"a", serializable=True)

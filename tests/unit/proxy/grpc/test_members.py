@@ -8,8 +8,8 @@ import pytest
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, UNAVAILABLE, EtcdError
 from etcdkit.client.rpc.method import KV_PUT, KV_RANGE
-from tests.harness import free_port
-from tests.patience import until
+from tests.support.harness import free_port
+from tests.support.patience import until
 from tests.unit.proxy.grpc.scripted_member import LIMITS, open_members, scripted_member
 
 

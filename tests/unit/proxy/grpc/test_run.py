@@ -20,9 +20,9 @@ from etcdkit.proxy.discovery import SrvSettings
 from etcdkit.proxy.grpc.run import GrpcProxySettings, run_grpc_proxy
 from etcdkit.transport.grpc.server import ServerLimits
 from etcdkit.transport.tls import Credentials, TlsSettings
-from tests.certificates import Authority, Pair
-from tests.harness import free_port, read_page
-from tests.patience import PATIENCE_SECONDS, until, wait_until
+from tests.support.certificates import Authority, Pair
+from tests.support.harness import free_port, read_page
+from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 from tests.unit.proxy.grpc.scripted_member import LIMITS, UNARY, scripted_member
 
 

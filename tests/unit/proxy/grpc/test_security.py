@@ -10,7 +10,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.grpc.security import SelfSigned, client_credentials, member_credentials
 from etcdkit.transport.tls import TlsSettings
-from tests.certificates import Authority
+from tests.support.certificates import Authority
 
 LOG = silent_logger()
 

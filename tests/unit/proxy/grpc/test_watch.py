@@ -16,10 +16,10 @@ from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.proxy.grpc.watch import BACKLOG_BYTES_MAX, WatchProxy, WatchStream
 from etcdkit.state.watch.watchable_store import ID_IS_TAKEN
-from tests.patience import until
+from tests.support.patience import until
+from tests.support.transport.by_hand import ByHand, fill
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.proxy.grpc.scripted_member import ScriptedMember, ScriptedStream, open_members, scripted_member
-from tests.unit.transport.flow.by_hand import ByHand, fill
 
 
 class Client:

@@ -12,7 +12,7 @@ from starlette.types import Message
 from etcdkit.base.log import silent_logger
 from etcdkit.proxy.v2.app import V2Proxy
 from etcdkit.proxy.v2.director import Director
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.proxy.v2.scripted import HELLO, Scripted, scripted
 from tests.unit.proxy.v2.test_upstream import open_upstream
 

@@ -7,7 +7,7 @@ import random
 
 from etcdkit.base.log import silent_logger
 from etcdkit.proxy.v2.director import Director
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def make_director(*answers: list[str], failure_wait_seconds: float = 1000, refresh_seconds: float = 0) -> Director:

@@ -13,8 +13,8 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.v2.run import serve_v2_proxy
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.server.web import Page, serving_pages
 
 

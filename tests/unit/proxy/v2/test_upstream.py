@@ -12,7 +12,7 @@ import pytest
 from etcdkit.base.log import silent_logger
 from etcdkit.proxy.v2.upstream import NotSent, ProxiedRequest, Upstream, UpstreamTimeouts
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
-from tests.harness import free_port
+from tests.support.harness import free_port
 from tests.unit.proxy.v2.scripted import HELLO, scripted
 
 GET = ProxiedRequest(method="GET", target=b"/v2/keys/a?wait=true", headers=[(b"host", b"h")], body=b"")

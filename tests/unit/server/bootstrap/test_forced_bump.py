@@ -5,8 +5,8 @@ import pytest
 from etcdkit.cli.etcdutl.command.hashkv import hash_file
 from etcdkit.server.bootstrap import forced_bump
 from etcdkit.server.bootstrap.revision_bump import BUMP_DEFAULT
-from tests.unit.embed.running_server import PEER_URL
-from tests.unit.server.datadir.members import SAME_MEMBER, serve, utl
+from tests.support.server.members import SAME_MEMBER, serve, utl
+from tests.support.server.running_server import PEER_URL
 
 THREE = f"--initial-cluster=default={PEER_URL},b=http://127.0.0.1:1,c=http://127.0.0.1:2"
 

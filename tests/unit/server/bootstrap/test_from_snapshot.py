@@ -22,8 +22,8 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets, meta, records
+from tests.support.storage.stored import newest_snapshot, open_or_import
 from tests.unit.cli.etcdutl.member_files import write_member
-from tests.unit.storage.stored import newest_snapshot, open_or_import
 
 URLS = {"b": ("http://b:1",), "a": ("http://a:1", "http://a:2"), "c": ("http://c:1",)}
 

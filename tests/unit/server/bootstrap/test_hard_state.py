@@ -16,7 +16,7 @@ from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change
 from etcdkit.storage.wal import WalSnapshot, read_contents
-from tests.unit.server.member_on_disk import IDENTITY
+from tests.support.server.member_on_disk import IDENTITY
 
 VOTED = HardState(2, 7, 1)
 

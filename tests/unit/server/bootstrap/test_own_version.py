@@ -16,8 +16,8 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.state.v2store.user_content import has_user_content
 from etcdkit.storage.schema import buckets, meta, records
-from tests.unit.embed.running_server import PEER_URL, running_server
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import PEER_URL, running_server
 
 
 def start(folder, action=None, **settings):

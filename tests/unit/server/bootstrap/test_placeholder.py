@@ -6,7 +6,7 @@ from etcdkit.server.bootstrap import placeholder
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
-from tests.unit.server.datadir.members import serve, utl
+from tests.support.server.members import serve, utl
 
 URLS = {"a": ("http://127.0.0.1:1",), "b": ("http://127.0.0.1:2",)}
 FLAGS = [

@@ -19,9 +19,9 @@ from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.members import Member as ClusterMember
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.server.member_on_disk import IDENTITY, open_member
 from tests.unit.server.bootstrap.test_force_new_cluster import force_recovered
-from tests.unit.server.member_on_disk import IDENTITY, open_member
 
 MEMBER_ID = compute_member_id(IDENTITY.initial_advertise_peer_urls, IDENTITY.initial_cluster_token)
 

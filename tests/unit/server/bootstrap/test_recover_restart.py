@@ -20,7 +20,7 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
-from tests.unit.server.member_on_disk import IDENTITY
+from tests.support.server.member_on_disk import IDENTITY
 
 # What a running etcd 3.5.1 gives itself for the peer URL and the token of IDENTITY.
 MEMBER_ID = 0xD46C78F094AE4BDA

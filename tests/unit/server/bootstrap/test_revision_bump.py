@@ -14,7 +14,7 @@ from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.unit.storage.stored import open_or_import
+from tests.support.storage.stored import open_or_import
 
 RECORDS = [(encode_revision(number, 0), encode_key_value(b"k", 2, number, number - 1, b"v", 0)) for number in (2, 3, 4)]
 

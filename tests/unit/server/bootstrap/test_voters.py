@@ -11,8 +11,8 @@ from etcdkit.state.members.membership import make_v2store
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
-from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import open_member
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import open_member
 
 OTHER = Member(id=0xB2, peer_urls=("http://127.0.0.1:1",))
 LEARNER = Member(id=0xC3, peer_urls=("http://127.0.0.1:2",), is_learner=True)

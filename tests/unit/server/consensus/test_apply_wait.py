@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.base.errors import TimeoutWaitAppliedIndex
 from etcdkit.server.consensus.apply_wait import ApplyWait
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.server.raft_double import RaftDouble
 
 

@@ -11,8 +11,8 @@ import pytest
 
 from etcdkit.server.consensus.disk_thread import YIELD_INTERVAL_SECONDS, DiskThread
 from etcdkit.transport import gil
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @contextmanager

@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.server.consensus.disk_waits import EARLIER_JOBS, NEW_SEGMENT, SYNC, DiskWaits
 from etcdkit.server.pauses import LOGGED_SECONDS
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 from tests.unit.log_lines import Lines, logger_with
 from tests.unit.server.loop_recorder import MANY, open_recorded, propose
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from etcdkit.server.requests.listener import ApiListener
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import open_member
+from tests.support.event_loop import run
+from tests.support.server.member_on_disk import open_member
 
 
 @pytest.mark.parametrize("slow", ["sync of the log", "answers and events"])

@@ -22,7 +22,8 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import Bucket
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import MemberOnDisk, open_member
 from tests.unit.server.loop_recorder import (
     MANY,
     LoopRecorder,
@@ -31,7 +32,6 @@ from tests.unit.server.loop_recorder import (
     propose,
     put_entry,
 )
-from tests.unit.server.member_on_disk import MemberOnDisk, open_member
 
 
 def put_of(key: bytes) -> RequestOp:

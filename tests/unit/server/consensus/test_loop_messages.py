@@ -19,7 +19,8 @@ from etcdkit.raft.constants import (
     MSG_VOTE_RESP,
 )
 from etcdkit.server.consensus.outbox import ENTRIES_PER_TURN
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import MemberOnDisk
 from tests.unit.server.loop_recorder import (
     LoopRecorder,
     forget_events,
@@ -27,7 +28,6 @@ from tests.unit.server.loop_recorder import (
     propose,
     put_entry,
 )
-from tests.unit.server.member_on_disk import MemberOnDisk
 
 
 class NetworkInEvents:

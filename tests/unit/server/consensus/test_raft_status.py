@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdkit.server.consensus.raft_status import RaftStatus
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import open_member
+from tests.support.event_loop import run
+from tests.support.server.member_on_disk import open_member
 from tests.unit.server.raft_double import RaftDouble
 
 

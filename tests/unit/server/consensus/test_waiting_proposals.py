@@ -10,7 +10,7 @@ from etcdkit.raft.constants import (
     MSG_PROP,
 )
 from etcdkit.state.request.proposal import Proposal
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 from tests.unit.server.loop_recorder import (
     MANY,
     held_up,

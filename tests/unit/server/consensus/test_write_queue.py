@@ -12,7 +12,7 @@ from etcdkit.server.consensus.effects import Write
 from etcdkit.server.consensus.inline_sync import PENALTY_WRITES, SMOOTHING, SYNC_SECONDS_MAX
 from etcdkit.server.consensus.write_queue import INLINE_BYTES_MAX, merge_writes
 from etcdkit.storage.wal import WalBatch
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 from tests.unit.server.loop_recorder import (
     DISK_THREAD,
     MANY,

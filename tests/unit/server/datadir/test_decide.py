@@ -19,8 +19,8 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.refusal import Reason
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.storage.backend import Backend
-from tests.unit.server.datadir.members import SAME_MEMBER, follow, read_keys, serve, utl
-from tests.unit.storage.stored import change_in_place, open_migrated, write_schema
+from tests.support.server.members import SAME_MEMBER, follow, read_keys, serve, utl
+from tests.support.storage.stored import change_in_place, open_migrated, write_schema
 
 KEYS = ["first", "second", "third"]
 

@@ -26,8 +26,8 @@ from etcdkit.server.datadir.plan import Action
 from etcdkit.server.datadir.refusal import Reason
 from etcdkit.server.repair.rescue import rescue
 from tests.released.archives import Archives
-from tests.small_disk import MIB, small_disk
-from tests.unit.server.datadir.members import files_of, follow, read_keys, serve, shorten_logs, utl
+from tests.support.server.members import files_of, follow, read_keys, serve, shorten_logs, utl
+from tests.support.small_disk import MIB, small_disk
 
 RELEASES = ("0.3.0", "0.4.0")
 KILLED_AT_A_STEP = """

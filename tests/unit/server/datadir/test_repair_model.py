@@ -8,7 +8,7 @@ import pytest
 from etcdkit.server.datadir import peers, repairs
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.repairs import RepairStep
-from tests.unit.server.datadir.repair_model import Model, first_state, list_clusters
+from tests.support.server.repair_model import Model, first_state, list_clusters
 
 FAULTS_AMONG_FIVE = int(os.environ.get("ETCDKIT_MODEL_FAULTS", "1"))
 MANUAL = Path(__file__).parents[4] / "docs/operate/self-repair.md"

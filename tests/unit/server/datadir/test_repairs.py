@@ -14,7 +14,7 @@ from etcdkit.server.datadir.refusal import StartRefusal
 from etcdkit.server.datadir.store_id import read_id_file
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.server.repair.rescue import rescue
-from tests.unit.server.datadir.members import follow, serve, utl
+from tests.support.server.members import follow, serve, utl
 
 
 @pytest.fixture

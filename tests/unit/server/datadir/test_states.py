@@ -18,7 +18,7 @@ from etcdkit.cli.etcdutl.served_keys import open_keys
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.repair.rescue import rescue
-from tests.unit.server.datadir.members import SAME_MEMBER, files_of, follow, read_keys, serve, shorten_logs, utl
+from tests.support.server.members import SAME_MEMBER, files_of, follow, read_keys, serve, shorten_logs, utl
 
 OLDER = [f"old{number}" for number in range(5)]
 KEYS = {

@@ -20,7 +20,7 @@ from etcdkit.server.leases.forwarding import BatchesUnknown, LeaseForwarding
 from etcdkit.transport.http1.client import IdleConnections
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.server.leases.test_renewer import BRIEF_SECONDS, LONG_SECONDS, View
 
 RENEWED = LeaseKeepAliveResponse(ID=7, TTL=60).SerializeToString()

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from etcdkit.base.errors import Timeout
 from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.server.leases.leadership_check import LeadershipCheck
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.server.raft_double import RaftDouble
 
 

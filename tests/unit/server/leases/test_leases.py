@@ -17,9 +17,9 @@ from etcdkit.server.requests.service import Service
 from etcdkit.server.server import Server
 from etcdkit.state.lease.expiry import REVOKES_IN_FLIGHT_MAX
 from etcdkit.state.request import proposal as kinds
-from tests.unit.embed.running_server import running_server
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
 from tests.unit.embed.server_with_peer import server_with_peer
-from tests.unit.event_loop import run, until
 
 LEASES = 10 * REVOKES_IN_FLIGHT_MAX
 TTL_SECONDS = 600

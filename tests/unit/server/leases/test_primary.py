@@ -22,9 +22,9 @@ from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend import Backend
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.storage.machine import open_machine
 from tests.unit.server.leases.test_renewer import View, make_primary
-from tests.unit.state.apply.machine import open_machine
 from tests.unit.state.mvcc.test_deletion import KEYS, fill
 
 

@@ -25,7 +25,7 @@ from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.storage.backend import Backend
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 from tests.unit.transport.dead_address import dropping
 
 BRIEF_SECONDS = 0.3

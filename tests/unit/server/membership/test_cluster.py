@@ -9,10 +9,10 @@ import pytest
 from starlette.responses import Response
 
 from etcdkit.base.errors import RequestTooManyRequests, Stopped
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.embed.running_server import running_server
+from tests.support.event_loop import run, until
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.server.running_server import running_server
 from tests.unit.embed.server_with_peer import server_with_peer
-from tests.unit.event_loop import run, until
 
 
 def test_a_leader_publishes_its_name_and_once_the_cluster_version(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from etcdkit.base.version import VERSION
 from etcdkit.server.membership import cluster_version as module
 from etcdkit.server.membership.cluster_version import VersionMonitor, decide_version
 from etcdkit.state.members import Member
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 from tests.unit.log_lines import Lines, logger_with
 from tests.unit.server.membership.cluster_double import ClusterDouble, learner, open_cluster, voter
 

@@ -20,7 +20,7 @@ from etcdkit.server.membership.downgrade import Downgrades, parse_target
 from etcdkit.state.apply.membership import apply_request
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import AuthInfo
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.log_lines import Lines, logger_with
 from tests.unit.server.membership.cluster_double import ClusterDouble, open_cluster
 

@@ -11,7 +11,7 @@ from etcdkit.base.errors import EtcdError, Timeout
 from etcdkit.server.membership.downgrade import Downgrades
 from etcdkit.server.membership.downgrade_monitor import DowngradeMonitor
 from etcdkit.state.members import Member
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.log_lines import Lines, logger_with
 from tests.unit.server.membership.cluster_double import ClusterDouble, learner, open_cluster, voter
 from tests.unit.server.membership.test_downgrade import Log

@@ -9,7 +9,7 @@ import pytest
 from etcdkit.base.errors import BadLeaderTransferee, NotLeader
 from etcdkit.server.membership.leader_transfer import TimeoutLeaderTransfer
 from etcdkit.state.members import Member
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.server.membership.cluster_double import learner, open_cluster, voter
 
 THREE = [voter(1), voter(2), voter(3), learner(4)]

@@ -11,8 +11,8 @@ from etcdkit.server.membership.publisher import MembershipPublisher, attributes_
 from etcdkit.state.members import Member
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import open_member
+from tests.support.event_loop import run
+from tests.support.server.member_on_disk import open_member
 
 OTHER = Member(id=0xB2, peer_urls=("http://127.0.0.1:1",), name="other", is_learner=True)
 

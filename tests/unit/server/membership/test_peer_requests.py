@@ -34,7 +34,7 @@ from etcdkit.server.membership.peer_requests import (
 from etcdkit.state.members import Member
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.server.leases.test_renewer import BRIEF_SECONDS, LONG_SECONDS, View
 from tests.unit.transport.dead_address import dropping
 

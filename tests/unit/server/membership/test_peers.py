@@ -11,8 +11,8 @@ from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft.constants import MSG_APP, MSG_SNAP
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change, remove_change, update_change
-from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import MemberOnDisk, open_member
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import MemberOnDisk, open_member
 from tests.unit.server.snapshot.leader_snapshot import LEADER_TERM, open_follower
 
 SECOND = Member(id=0xF2, peer_urls=("http://127.0.0.1:1",), is_learner=True)

@@ -26,7 +26,7 @@ from etcdkit.pb import raft_pb2
 from etcdkit.server.membership import reconfiguration as module
 from etcdkit.server.requests.timeout_reasons import NeverProposed
 from etcdkit.state.members import Member
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 from tests.unit.server.membership.cluster_double import WALL_SECONDS, ClusterDouble, learner, open_cluster, voter
 
 NEW_URLS = ("http://n:2", "http://n:1")

@@ -15,8 +15,8 @@ from etcdkit.state.members.change import add_change, remove_change
 from etcdkit.storage.wal.reader import read_contents
 from etcdkit.storage.wal.record import WalSnapshot
 from tests.sim.scripted import ScriptedRun, script
-from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import MemberOnDisk, open_member
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import MemberOnDisk, open_member
 
 LEARNER = Member(id=0xF2, peer_urls=("http://127.0.0.1:1",), is_learner=True)
 VOTER = Member(id=0xF3, peer_urls=("http://127.0.0.1:2",))

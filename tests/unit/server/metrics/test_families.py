@@ -20,9 +20,9 @@ from etcdkit.server.metrics.histogram import Histogram, exponential_buckets
 from etcdkit.server.metrics.readers import method_labels, time_methods
 from etcdkit.server.metrics.source import APPLY_BUCKETS, DISK_BUCKETS
 from etcdkit.server.metrics.text_format import format_float, write_text
-from tests.reference import REPOSITORY
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.reference import REPOSITORY
+from tests.support.server.running_server import running_server
 
 
 class Counts:

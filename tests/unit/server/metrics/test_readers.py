@@ -11,8 +11,8 @@ from etcdkit.pb.rpc_pb2 import LeaseGrantRequest, PutRequest, RangeRequest
 from etcdkit.server.metrics.families import FAMILIES
 from etcdkit.server.metrics.readers import refresh
 from etcdkit.state.request import proposal as kinds
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.server.running_server import running_server
 
 
 def read(server, name):

@@ -11,9 +11,9 @@ from etcdkit.storage.bolt.pages import BRANCH, LEAF, PAGE_HEADER, BoltError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import replace_buckets
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision
-from tests.model.member_damage import overwrite
-from tests.unit.server.repair.short_log import MIDDLE, entry, look, records_of, replace_store_by_bolt, write_member
-from tests.unit.storage.stored import change_in_place, import_bolt
+from tests.support.faults.member_damage import overwrite
+from tests.support.server.short_log import MIDDLE, entry, look, records_of, replace_store_by_bolt, write_member
+from tests.support.storage.stored import change_in_place, import_bolt
 
 COUNT_OFFSET = 10
 

@@ -7,7 +7,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.database_state import find_states
 from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import read_remains
-from tests.unit.server.datadir.members import serve, utl
+from tests.support.server.members import serve, utl
 
 
 def test_restored_revisions_do_not_count_although_the_log_looks_complete(tmp_path: Path) -> None:

@@ -12,8 +12,8 @@ from etcdkit.state.members import Member
 from etcdkit.state.members.roster import Roster
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.backend import Backend
-from tests.unit.server.repair.short_log import entry
-from tests.unit.state.mvcc.store_on_disk import index_of
+from tests.support.server.short_log import entry
+from tests.support.storage.store_on_disk import index_of
 
 
 def add_member(index, member_id, *, is_learner=False):

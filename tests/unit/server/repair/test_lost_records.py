@@ -15,7 +15,7 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import checksum_of
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
-from tests.unit.server.repair.short_log import (
+from tests.support.server.short_log import (
     MIDDLE,
     START,
     entry,
@@ -26,8 +26,8 @@ from tests.unit.server.repair.short_log import (
     write_member,
     zero_page,
 )
+from tests.support.storage.stored import change_in_place, import_bolt, open_migrated, open_without_checksums
 from tests.unit.server.repair.test_log_replay import add_member, v2
-from tests.unit.storage.stored import change_in_place, import_bolt, open_migrated, open_without_checksums
 
 
 def test_lost_records_come_back_as_they_were(tmp_path):

@@ -2,8 +2,8 @@
 
 import sys
 
-from tests.unit.server.repair.short_log import look, write_member
-from tests.unit.storage.stored import change_in_place
+from tests.support.server.short_log import look, write_member
+from tests.support.storage.stored import change_in_place
 
 
 def count_calls(folder, entry_count):

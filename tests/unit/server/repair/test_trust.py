@@ -6,8 +6,8 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.database_state import Checksum
 from etcdkit.server.repair.member_remains import read_member
 from etcdkit.server.repair.trust import Copy, Evidence, Level, LogVerdict, level_of
-from tests.unit.server.repair.short_log import failed_swap, write_member
-from tests.unit.storage.stored import change_in_place, open_migrated, open_without_checksums
+from tests.support.server.short_log import failed_swap, write_member
+from tests.support.storage.stored import change_in_place, open_migrated, open_without_checksums
 
 LATE = [Checksum.PRESUMED_OWN, Checksum.OWN_OR_IMPORT, Checksum.MIGRATION, Checksum.NONE]
 UNTRUSTED = [Checksum.MIGRATION, Checksum.NONE]

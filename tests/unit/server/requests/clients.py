@@ -19,8 +19,8 @@ from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.txn_plan import read_all
 from etcdkit.state.request import proposal as kinds
-from tests.unit.event_loop import until
-from tests.unit.server.member_on_disk import MemberOnDisk, open_member
+from tests.support.event_loop import until
+from tests.support.server.member_on_disk import MemberOnDisk, open_member
 
 
 class Clients:

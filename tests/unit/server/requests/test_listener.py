@@ -7,8 +7,8 @@ from pathlib import Path
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.state.request import proposal as kinds
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import open_member
+from tests.support.event_loop import run
+from tests.support.server.member_on_disk import open_member
 
 
 def test_the_defaults_do_nothing() -> None:

@@ -17,7 +17,7 @@ from etcdkit.server.requests import password_hashing as module
 from etcdkit.server.requests import password_queue
 from etcdkit.server.requests.password_hashing import PasswordHasher, PasswordTooLong
 from etcdkit.transport.flow.reserve import Reserve
-from tests.unit.transport.flow.by_hand import ByHand
+from tests.support.transport.by_hand import ByHand
 
 
 def run(work: Callable[[PasswordHasher], Awaitable[Any]], cost: int = 4, reserve: Reserve | None = None) -> Any:

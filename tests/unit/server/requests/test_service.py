@@ -25,7 +25,7 @@ from etcdkit.state.alarm import NOSPACE
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.schema import buckets
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 from tests.unit.server.requests.clients import error_of, open_clients
 
 MEMBER_VERSION_PATH = "/0/version"

@@ -25,9 +25,9 @@ from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.store import LARGE_RANGE_KEYS
 from etcdkit.state.mvcc.txn_plan import read_all
 from etcdkit.state.request import proposal as kinds
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.storage.store_on_disk import apply_txn
 from tests.unit.server.requests.clients import error_of, kvs_of, open_clients
-from tests.unit.state.mvcc.store_on_disk import apply_txn
 
 
 def test_a_linearizable_read_sees_what_was_answered_before_it(tmp_path: Path) -> None:

@@ -12,7 +12,7 @@ from etcdkit.base.errors import (
 )
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.server.requests.timeout_reasons import NeverProposed, TimeoutReasons
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.server.requests.clients import error_of, open_clients
 
 

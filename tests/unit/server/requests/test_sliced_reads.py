@@ -20,7 +20,7 @@ from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.counters import Counters
 from etcdkit.transport.flow.budget import Budget
-from tests.unit.transport.flow.by_hand import MIB, fill, in_use
+from tests.support.transport.by_hand import MIB, fill, in_use
 
 
 class Turns:

@@ -13,8 +13,8 @@ from etcdkit.server.requests.v2_keys import PATH_DEPTH_MAX, V2Keys
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.v2store import V2Error
 from etcdkit.state.v2store.requests import RequestV2
-from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import open_member
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import open_member
 
 
 async def put(keys: V2Keys, path: str, value: str = "v", *, expire_ns: int = 0) -> object:

@@ -7,9 +7,9 @@ import pytest
 from etcdkit.base.errors import Canceled, Stopped
 from etcdkit.server.requests.timeout_reasons import NeverProposed
 from etcdkit.state.mvcc.answer import Answer
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
+from tests.support.transport.by_hand import MIB, fill, in_use
 from tests.unit.server.requests.clients import error_of, open_clients
-from tests.unit.transport.flow.by_hand import MIB, fill, in_use
 
 
 def test_a_burst_is_proposed_in_parts_and_in_order(tmp_path):

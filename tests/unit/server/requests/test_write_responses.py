@@ -6,7 +6,7 @@ import pytest
 
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest
 from etcdkit.state.request import proposal as kinds
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 from tests.unit.server.requests.clients import open_clients
 
 

@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from tests.unit.event_loop import until
+from tests.support.event_loop import until
+from tests.support.server.member_on_disk import MemberOnDisk
 from tests.unit.server.loop_recorder import LoopRecorder, open_recorded
-from tests.unit.server.member_on_disk import MemberOnDisk
 
 SNAPSHOT_COUNT = 10
 

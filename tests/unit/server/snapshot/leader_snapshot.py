@@ -21,9 +21,9 @@ from etcdkit.server.requests.listener import ApiListener
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change
 from etcdkit.state.request import proposal as kinds
-from tests.exports import export_to_file
-from tests.unit.event_loop import until
-from tests.unit.server.member_on_disk import MemberOnDisk, encode, open_member
+from tests.support.event_loop import until
+from tests.support.exports import export_to_file
+from tests.support.server.member_on_disk import MemberOnDisk, encode, open_member
 
 LEADER_URL = "http://127.0.0.1:23481"
 LEADER = Identity(name="leader", initial_advertise_peer_urls=(LEADER_URL,), initial_cluster_token="another")

@@ -10,7 +10,7 @@ import pytest
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.jobs.runner import JobError
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 
 
 @pytest.fixture

@@ -13,11 +13,11 @@ from etcdkit.server.snapshot.create import SNAPSHOT_BYTES
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import WalSnapshot, read_contents, valid_snapshot_entries
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import copy_files
+from tests.support.storage.stored import newest_snapshot
 from tests.unit.server.loop_recorder import MANY, propose
-from tests.unit.server.member_on_disk import copy_files
 from tests.unit.server.snapshot.fixture import SNAPSHOT_COUNT, open_fixture
-from tests.unit.storage.stored import newest_snapshot
 
 
 def test_a_snapshot_is_due_after_snapshot_count_entries(tmp_path: Path) -> None:

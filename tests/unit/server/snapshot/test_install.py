@@ -16,10 +16,10 @@ from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal import valid_snapshot_entries
-from tests.small_disk import MIB, small_disk
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import MemberOnDisk, copy_files, open_member
+from tests.support.small_disk import MIB, small_disk
 from tests.unit.log_lines import Lines, logger_with
-from tests.unit.server.member_on_disk import MemberOnDisk, copy_files, open_member
 from tests.unit.server.snapshot.leader_snapshot import (
     ALARMED_ID,
     DOOMED_KEY,

@@ -26,9 +26,9 @@ from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, Task
 from etcdkit.storage.schema import buckets
-from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import MemberOnDisk, RecordingNetwork, open_member
-from tests.unit.storage.stored import read_consistent_index
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import MemberOnDisk, RecordingNetwork, open_member
+from tests.support.storage.stored import read_consistent_index
 
 FOLLOWER = Member(id=0xF0, peer_urls=("http://127.0.0.1:23499",), is_learner=True)
 SENDS_AT_ONCE_MAX = AT_ONCE_MAX[Task.FOLLOWER_SNAPSHOT]

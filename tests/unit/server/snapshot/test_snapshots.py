@@ -11,9 +11,9 @@ from etcdkit.pb.rpc_pb2 import WatchCreateRequest as Create
 from etcdkit.raft.constants import MSG_HEARTBEAT, MSG_SNAP
 from etcdkit.server.server import Server
 from etcdkit.state.request import proposal as kinds
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import config_of, running_server
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.running_server import config_of, running_server
-from tests.unit.event_loop import run, until
 from tests.unit.server.snapshot.leader_snapshot import LEADER_PUTS, LEADER_TERM, LeaderSnapshot, make_leader_snapshot
 
 WATCH = b"/etcdserverpb.Watch/Watch"

@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 
 from etcdkit.pb.rpc_pb2 import CompactionRequest
 from etcdkit.state.request import proposal as kinds
-from tests.unit.server.member_on_disk import open_member
+from tests.support.server.member_on_disk import open_member
 
 MIB = 1 << 20
 

@@ -12,8 +12,8 @@ from etcdkit.pb.rpc_pb2 import CompactionRequest, PutRequest
 from etcdkit.server.upkeep.auto_compaction import AutoCompaction
 from etcdkit.server.upkeep.compaction_policy import RevisionCompactor
 from etcdkit.state.request import proposal as kinds
-from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import MemberOnDisk, open_member
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import MemberOnDisk, open_member
 
 KEPT_REVISIONS = 3
 INTERVAL = 300.0

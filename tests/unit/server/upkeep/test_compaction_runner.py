@@ -20,8 +20,8 @@ from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.mvcc.store import Store
 from etcdkit.transport.flow.reserve import Reserve
-from tests.unit.event_loop import run, until
-from tests.unit.state.mvcc.store_on_disk import open_store
+from tests.support.event_loop import run, until
+from tests.support.storage.store_on_disk import open_store
 
 
 class Fixture:

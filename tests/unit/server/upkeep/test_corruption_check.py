@@ -12,7 +12,7 @@ from etcdkit.base.errors import ClusterIDMismatch, Compacted, EtcdError, FutureR
 from etcdkit.server.membership.peer_requests import HashAnswer, PeerHash
 from etcdkit.server.upkeep.corruption_check import CorruptionChecks, DataInconsistent
 from etcdkit.state.mvcc.hash_kv import KvHash
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 
 OWN = 1
 RIGHT = 111

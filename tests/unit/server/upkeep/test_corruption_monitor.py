@@ -10,7 +10,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.base.log import silent_logger
 from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.server.upkeep.corruption_monitor import CorruptionMonitor
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 
 OFTEN_SECONDS = 0.001
 

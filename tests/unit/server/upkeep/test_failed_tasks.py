@@ -15,10 +15,10 @@ from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.server.upkeep import compaction_runner
 from etcdkit.storage.backend.jobs.child_process import Child
 from etcdkit.storage.maintenance_rules import Task
-from tests.small_disk import MIB, small_disk
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import open_member
+from tests.support.small_disk import MIB, small_disk
 from tests.unit.log_lines import Lines, logger_with
-from tests.unit.server.member_on_disk import open_member
 from tests.unit.server.upkeep.aged_member import aged_member, compact
 
 NO_THREAD = "can't start new thread"

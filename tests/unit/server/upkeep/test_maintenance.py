@@ -19,8 +19,8 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.storage.backend import map_size
 from etcdkit.storage.backend.jobs.child_process import Child
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import MemberOnDisk, open_member
+from tests.support.event_loop import run
+from tests.support.server.member_on_disk import MemberOnDisk, open_member
 
 
 @asynccontextmanager

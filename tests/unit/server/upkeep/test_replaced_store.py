@@ -9,8 +9,8 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.server.upkeep.space_guard import CHECK_SECONDS
 from etcdkit.storage import maintenance_rules
 from etcdkit.storage.maintenance_rules import Task
-from tests.small_disk import small_disk
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.small_disk import small_disk
 from tests.unit.server.upkeep.aged_member import MIB, age, aged_member, compact, request_compaction
 
 

@@ -14,9 +14,9 @@ from etcdkit.storage import maintenance_rules
 from etcdkit.storage.backend import deletion_budget
 from etcdkit.storage.maintenance_rules import Task, compaction_leaves_max
 from etcdkit.transport.flow.reserve import Reserve
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.transport.by_hand import ByHand
 from tests.unit.server.upkeep.aged_member import MIB, aged_member, compact, request_compaction
-from tests.unit.transport.flow.by_hand import ByHand
 
 
 def test_only_these_pairs_wait_for_each_other():

@@ -3,9 +3,9 @@
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.server.upkeep.scrub import INTERVAL_SECONDS
 from etcdkit.state.request import proposal as kinds
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run, until
-from tests.unit.storage.stored import change_in_place
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
+from tests.support.storage.stored import change_in_place
 
 
 def test_it_reports_success_until_it_finds_damage_that_nobody_reads(tmp_path):

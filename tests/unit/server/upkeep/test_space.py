@@ -11,10 +11,10 @@ from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.storage import maintenance_rules
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.offline import defragment_store
-from tests.unit.event_loop import run, until
-from tests.unit.server.member_on_disk import copy_files, open_member
+from tests.support.event_loop import run, until
+from tests.support.server.member_on_disk import copy_files, open_member
+from tests.support.storage.store_on_disk import open_store
 from tests.unit.server.upkeep.aged_member import MIB, age, aged_member, compact, request_compaction
-from tests.unit.state.mvcc.store_on_disk import open_store
 
 
 def random_store(seed):

@@ -12,8 +12,8 @@ from etcdkit.pb.rpc_pb2 import NOSPACE, CompactionRequest, PutRequest
 from etcdkit.server.server import Server
 from etcdkit.server.upkeep.space_guard import CHECK_SECONDS, KEPT_REVISIONS
 from etcdkit.state.request import proposal as kinds
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
 from tests.unit.log_lines import Lines, logger_with
 
 QUOTA_BYTES = 8 << 20

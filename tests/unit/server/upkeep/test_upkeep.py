@@ -13,9 +13,9 @@ from etcdkit.pb.rpc_pb2 import CORRUPT, CompactionRequest, PutRequest
 from etcdkit.server.server import Server
 from etcdkit.server.upkeep.corruption_check import DataInconsistent
 from etcdkit.state.request import proposal as kinds
-from tests.unit.embed.running_server import running_server
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
 from tests.unit.embed.server_with_peer import PEER_ID, hash_response, server_with_peer
-from tests.unit.event_loop import run, until
 from tests.unit.server.membership.test_peer_requests import Peer
 
 

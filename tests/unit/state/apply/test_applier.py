@@ -43,7 +43,7 @@ from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.schema import buckets, meta
-from tests.unit.state.apply.machine import MEMBER, Machine, open_machine, open_machine_unclosed
+from tests.support.storage.machine import MEMBER, Machine, open_machine, open_machine_unclosed
 
 
 def alarm(action: int, kind: int, member: int = 7) -> AlarmRequest:

@@ -12,7 +12,7 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, Snapshot
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
-from tests.unit.state.apply.machine import FIRST_REQUEST_ID, Machine, open_machine
+from tests.support.storage.machine import FIRST_REQUEST_ID, Machine, open_machine
 from tests.unit.state.apply.test_applier import error_of, put
 
 

@@ -29,7 +29,7 @@ from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets, meta
-from tests.unit.state.apply.machine import MEMBER, Machine, open_machine
+from tests.support.storage.machine import MEMBER, Machine, open_machine
 
 OTHER = Member(id=0xBEEF, peer_urls=("http://b:2380",), is_learner=True)
 

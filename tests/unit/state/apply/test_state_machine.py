@@ -12,8 +12,8 @@ from etcdkit.state.members import Member
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.import_bolt import build_version
-from tests.exports import export_to_file
-from tests.unit.state.apply.machine import MEMBER, Machine, open_machine
+from tests.support.exports import export_to_file
+from tests.support.storage.machine import MEMBER, Machine, open_machine
 
 OTHER = Member(id=0x0E, peer_urls=("http://127.0.0.1:2390",), name="other")
 LEASE_ID = 77

@@ -10,8 +10,8 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.state.apply.v2_requests import apply_request
 from etcdkit.state.v2store import V2Error, V2Event
 from etcdkit.state.v2store.requests import RequestV2
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import open_member
+from tests.support.event_loop import run
+from tests.support.server.member_on_disk import open_member
 
 
 def test_the_mistake_of_a_client_is_a_result(tmp_path: Path) -> None:

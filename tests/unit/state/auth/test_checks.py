@@ -19,7 +19,7 @@ from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.mvcc.txn_plan import read_request
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
-from tests.unit.state.apply.machine import Machine, open_machine
+from tests.support.storage.machine import Machine, open_machine
 
 USER = AuthInfo(b"u", 5)
 

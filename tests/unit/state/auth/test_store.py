@@ -39,7 +39,7 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
-from tests.unit.state.apply.machine import open_machine
+from tests.support.storage.machine import open_machine
 
 STRANGE = b"\xff\xfe"  # Go takes it for a name
 HASH = base64.b64encode(b"$2a$hash")

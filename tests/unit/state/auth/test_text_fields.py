@@ -9,7 +9,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.request import proposal as kinds
-from tests.unit.state.apply.machine import open_machine
+from tests.support.storage.machine import open_machine
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
-from tests.unit.state.mvcc.store_on_disk import record_changes
+from tests.support.storage.store_on_disk import record_changes
 
 
 class Member:

@@ -9,7 +9,7 @@ from etcdkit.state.mvcc import compaction
 from etcdkit.storage.schema.buckets import KEY, META
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION, SCHEDULED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.unit.state.mvcc.store_on_disk import finish_compaction, index_of, open_store, read
+from tests.support.storage.store_on_disk import finish_compaction, index_of, open_store, read
 
 
 def test_what_is_left_on_disk_and_when_it_is_called_finished(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest
 from etcdkit.state.mvcc.compaction_hashes import KEPT_MAX
 from etcdkit.state.mvcc.store import Store
-from tests.unit.state.mvcc.store_on_disk import finish_compaction, open_store
+from tests.support.storage.store_on_disk import finish_compaction, open_store
 
 
 def write_history(store: Store) -> None:

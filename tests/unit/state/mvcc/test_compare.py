@@ -9,7 +9,7 @@ import pytest
 
 from etcdkit.pb.rpc_pb2 import Compare, TxnRequest, TxnResponse
 from etcdkit.state.mvcc.answer import run_steps
-from tests.unit.state.mvcc.store_on_disk import Leases, apply_txn, open_store
+from tests.support.storage.store_on_disk import Leases, apply_txn, open_store
 
 V, C, M, VALUE, LEASE = Compare.VERSION, Compare.CREATE, Compare.MOD, Compare.VALUE, Compare.LEASE
 EQ, GT, LT, NE = Compare.EQUAL, Compare.GREATER, Compare.LESS, Compare.NOT_EQUAL

@@ -8,7 +8,7 @@ from etcdkit.pb.rpc_pb2 import Compare, DeleteRangeRequest, RangeRequest, RangeR
 from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.key_order import KeyOrder
 from etcdkit.state.mvcc.range_estimate import estimate_response_bytes
-from tests.unit.state.mvcc.store_on_disk import open_store
+from tests.support.storage.store_on_disk import open_store
 
 QUEUE = {"key": b"0", "range_end": b"9"}
 

@@ -10,8 +10,8 @@ import pytest
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
-from tests.unit.state.apply.machine import Machine, open_machine
-from tests.unit.state.mvcc.store_on_disk import apply_txn, read, record_changes
+from tests.support.storage.machine import Machine, open_machine
+from tests.support.storage.store_on_disk import apply_txn, read, record_changes
 
 KEYS = [b"%05d" % number for number in range(2500)]
 pytestmark = pytest.mark.parametrize(

@@ -9,7 +9,7 @@ import pytest
 from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest
 from etcdkit.state.mvcc.answer import run_steps
-from tests.unit.state.mvcc.store_on_disk import finish_compaction, open_store
+from tests.support.storage.store_on_disk import finish_compaction, open_store
 
 HASH_OF_NOTHING = 1084519789
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.pb.rpc_pb2 import PutRequest, RequestOp, TxnRequest
-from tests.unit.state.mvcc.store_on_disk import apply_txn, open_store
+from tests.support.storage.store_on_disk import apply_txn, open_store
 
 
 def test_pieces_end_between_revisions(tmp_path: Path) -> None:

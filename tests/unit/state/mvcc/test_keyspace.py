@@ -5,7 +5,7 @@ import pytest
 from etcdkit.base.errors import Compacted
 from etcdkit.pb.rpc_pb2 import Compare, DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest
 from etcdkit.state.mvcc.answer import Answer, run_steps
-from tests.unit.state.mvcc.store_on_disk import finish_compaction, open_store
+from tests.support.storage.store_on_disk import finish_compaction, open_store
 
 KEYS = 40
 ALL = RangeRequest(key=b"0", range_end=b"1")

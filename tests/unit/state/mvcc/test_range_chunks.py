@@ -14,7 +14,7 @@ from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, PutRequest, RangeRequest, Ran
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.range_chunks import CHUNK_BYTES, STEP_KEYS, chunk_steps
 from etcdkit.state.mvcc.store import Store
-from tests.unit.state.mvcc.store_on_disk import finish_compaction, open_store
+from tests.support.storage.store_on_disk import finish_compaction, open_store
 
 
 def nothing() -> None:

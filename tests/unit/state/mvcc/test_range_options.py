@@ -13,7 +13,7 @@ from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, PutRequest, RangeRequest, Ran
 from etcdkit.state.mvcc.answer import SLICE_BYTES
 from etcdkit.state.mvcc.range_chunks import chunk_steps
 from etcdkit.storage.backend.cache import VERSION_BYTES_MAX
-from tests.unit.state.mvcc.store_on_disk import Leases, finish_compaction, open_store
+from tests.support.storage.store_on_disk import Leases, finish_compaction, open_store
 
 ALL = dict(key=b"\0", range_end=b"\0")
 FIELDS = ["key", "version", "create_revision", "mod_revision", "value"]  # by sort target

@@ -12,7 +12,7 @@ from etcdkit.base.errors import Compacted
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
 from etcdkit.state.mvcc.range_chunks import chunk_steps
 from etcdkit.state.mvcc.store import Store
-from tests.unit.state.mvcc.store_on_disk import open_store
+from tests.support.storage.store_on_disk import open_store
 
 KEYS = 2500
 READS: dict[str, Callable[[Store], Iterator[object]]] = {

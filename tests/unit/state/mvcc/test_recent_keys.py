@@ -6,7 +6,7 @@ from pathlib import Path
 
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
 from etcdkit.state.mvcc.recent_keys import KEYS_MAX, RecentKeys
-from tests.unit.state.mvcc.store_on_disk import open_store
+from tests.support.storage.store_on_disk import open_store
 
 
 def test_there_is_no_count_if_a_part_of_a_revision_was_dropped() -> None:

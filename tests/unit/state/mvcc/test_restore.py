@@ -14,7 +14,7 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import KEY, META
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.unit.state.mvcc.store_on_disk import index_of, open_store
+from tests.support.storage.store_on_disk import index_of, open_store
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from etcdkit.pb.rpc_pb2 import (
 )
 from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
-from tests.unit.state.mvcc.store_on_disk import (
+from tests.support.storage.store_on_disk import (
     Leases,
     apply_txn,
     finish_compaction,

@@ -11,7 +11,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, TxnResponse
 from etcdkit.state import mvcc
 from etcdkit.state.mvcc.answer import SLICE_BYTES, run_steps
-from tests.unit.state.mvcc.store_on_disk import Leases, open_store, read
+from tests.support.storage.store_on_disk import Leases, open_store, read
 
 EVERYTHING = RangeRequest(key=b"\0", range_end=b"\0")
 

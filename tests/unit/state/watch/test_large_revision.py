@@ -11,8 +11,8 @@ from etcdkit.pb.rpc_pb2 import CompactionRequest, DeleteRangeRequest, PutRequest
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.watch import delivery
 from etcdkit.state.watch.large_revision import STEP_EVENTS
-from tests.unit.event_loop import run
-from tests.unit.server.member_on_disk import MemberOnDisk, open_member
+from tests.support.event_loop import run
+from tests.support.server.member_on_disk import MemberOnDisk, open_member
 
 KEYS = 2500
 

@@ -8,7 +8,7 @@ import pytest
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 from etcdkit.state.watch.unsynced import MOMENT_TICKS
 from etcdkit.state.watch.watchable_store import WatchableStore
-from tests.unit.state.mvcc.store_on_disk import open_store
+from tests.support.storage.store_on_disk import open_store
 from tests.unit.state.watch.fakes import Harness
 
 VALUE = bytes(600_000)

@@ -22,7 +22,7 @@ from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import LEASE
-from tests.exports import export_to_file
+from tests.support.exports import export_to_file
 
 
 def copy_of(backend):

@@ -10,7 +10,7 @@ from pathlib import Path
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 KEPT = 500
 ROUNDS = 6

@@ -12,7 +12,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.full_disk import explain_failure
 from etcdkit.storage.backend.offline import defragment_store
-from tests.small_disk import MIB, small_disk
+from tests.support.small_disk import MIB, small_disk
 
 
 def test_a_full_disk_is_named_and_another_failure_stays(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

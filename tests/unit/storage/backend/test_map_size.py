@@ -10,14 +10,14 @@ import pytest
 from etcdkit.storage.backend import Backend, map_size
 from etcdkit.storage.schema.buckets import KEY
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 MIB = 1 << 20
 USE_A_STORE = """
 import sys, time
 from pathlib import Path
 from etcdkit.storage.backend import Backend
-from tests.unit.storage.stored import import_bolt
+from tests.support.storage.stored import import_bolt
 folder = Path(sys.argv[1])
 backend = Backend.open(folder, map_size=1 << 40)
 for start in (backend.start_defragment, backend.start_export):

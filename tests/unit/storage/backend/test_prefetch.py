@@ -26,7 +26,7 @@ from etcdkit.storage.backend.layers import DISK_READS_MAX
 from etcdkit.storage.backend.prefetch import AHEAD_WINDOWS, COLD_ROUNDS, DISK_CHECK_SECONDS
 from etcdkit.storage.schema.buckets import KEY
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.patience import wait_until
+from tests.support.patience import wait_until
 
 pytestmark = pytest.mark.skipif(not system.IS_LINUX, reason="only Linux maps the store for random access")
 

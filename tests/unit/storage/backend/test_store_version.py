@@ -16,7 +16,7 @@ from etcdkit.storage.backend.salvage.walk import read_notes
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.writer import BackendWriter
 from etcdkit.storage.schema import buckets
-from tests.unit.storage.stored import change_in_place, write_schema
+from tests.support.storage.stored import change_in_place, write_schema
 
 
 def make_store(tmp_path: Path, value: bytes) -> Path:

@@ -6,8 +6,8 @@ import pytest
 
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.trial_read import read_in_child
-from tests.reference import REPOSITORY
-from tests.unit.storage.stored import change_in_place
+from tests.support.reference import REPOSITORY
+from tests.support.storage.stored import change_in_place
 
 
 def test_an_aged_store_is_accepted_until_it_is_corrupt(tmp_path):

@@ -12,8 +12,8 @@ from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.small_disk import MIB, small_disk
-from tests.unit.storage.stored import import_bolt, open_or_import
+from tests.support.small_disk import MIB, small_disk
+from tests.support.storage.stored import import_bolt, open_or_import
 
 Content = dict[bytes, list[tuple[bytes, bytes]]]
 

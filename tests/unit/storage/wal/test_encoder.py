@@ -11,7 +11,7 @@ from etcdkit.pb.raft_values import ConfState, Entry, HardState
 from etcdkit.storage.wal.encoder import Encoder
 from etcdkit.storage.wal.names import SegmentName
 from etcdkit.storage.wal.record import WalSnapshot
-from tests.unit.storage.wal.logs import METADATA, decode_entry_fields, decode_log, decode_state_fields
+from tests.support.storage.logs import METADATA, decode_entry_fields, decode_log, decode_state_fields
 
 BIG = 1 << 40
 

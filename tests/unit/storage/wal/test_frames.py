@@ -10,7 +10,7 @@ from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.storage.wal.frames import Frame, read_frame
 from etcdkit.storage.wal.record import ENTRY, LAST_OF_WRITE
 from etcdkit.storage.wal.segment import SECTOR_BYTES
-from tests.unit.storage.wal.logs import BuiltLog, build_log, read_bytes, without_marks
+from tests.support.storage.logs import BuiltLog, build_log, read_bytes, without_marks
 from tests.unit.storage.wal.test_segment import is_refused
 
 ACKNOWLEDGED = 3

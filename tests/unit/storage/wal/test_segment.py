@@ -13,7 +13,7 @@ from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.state.request.proposal import PUT, InternalEncoder
 from etcdkit.storage.wal.segment import SECTOR_BYTES, Segment
-from tests.unit.storage.wal.logs import BuiltLog, build_log, read_bytes
+from tests.support.storage.logs import BuiltLog, build_log, read_bytes
 
 SIXTEEN_KIB = 16 * 1024
 

@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState
 from etcdkit.storage.wal import SEGMENT_BYTES, Wal, WalSnapshot, read_contents, valid_snapshot_entries
-from tests.small_disk import MIB, small_disk
-from tests.unit.storage.wal.logs import decode_log
+from tests.support.small_disk import MIB, small_disk
+from tests.support.storage.logs import decode_log
 
 SMALL = 4096
 

@@ -15,9 +15,9 @@ from etcdkit import AsyncClient, Client
 from etcdkit.client.tls import default_context
 from etcdkit.throwaway.process import Process
 from etcdkit.transport.dial.aio_handshake import handshake
-from tests.certificates import Authority
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.certificates import Authority
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 TRUSTSTORE = "import truststore; truststore.inject_into_ssl()"
 PATCHES = {

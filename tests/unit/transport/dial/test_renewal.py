@@ -16,8 +16,8 @@ from etcdkit import Client
 from etcdkit.cli.common.tls import client_context
 from etcdkit.transport.dial import renewal
 from etcdkit.transport.dial.handshake import handshake
-from tests.certificates import Authority
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority
+from tests.support.patience import PATIENCE_SECONDS
 
 
 @pytest.fixture(params=["client", "etcdctl"])

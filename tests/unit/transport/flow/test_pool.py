@@ -7,7 +7,7 @@ import pytest
 
 from etcdkit.transport.flow.budget import MINIMUM_BYTES
 from etcdkit.transport.flow.pool import OVERTAKEN_TIMES
-from tests.unit.transport.flow.by_hand import KIB, MIB, ByHand, fill, in_use
+from tests.support.transport.by_hand import KIB, MIB, ByHand, fill, in_use
 
 
 @pytest.fixture

@@ -11,9 +11,9 @@ from etcdkit.transport.grpc import keepalive
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.grpc.keepalive import Keepalive, make_keepalive
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.transport.pair import Pair, Recorder
 from tests.unit.transport.grpc.silent_server import SETTINGS, silent_server
-from tests.unit.transport.pair import Pair, Recorder
 
 # Always over when the clock is read again.
 MOMENT_SECONDS = 1e-9

@@ -11,7 +11,7 @@ from etcdkit.transport.http1.client import IncomingAnswer
 from etcdkit.transport.http1.client_connection import ClientConnection
 from etcdkit.transport.http1.message import HttpFailed
 from etcdkit.transport.http1.request_head import format_head
-from tests.unit.event_loop import run
+from tests.support.event_loop import run
 
 HEAD = format_head("GET", "/", {"Host": "member"}.items())
 

@@ -13,9 +13,9 @@ import pytest
 
 from etcdkit.base.go.urls import Url
 from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, connect, fetch, server_of, split_url
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport.echo_server import running_server
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.echo_server import running_server
 
 
 class Canned:

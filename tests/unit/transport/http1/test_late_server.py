@@ -10,7 +10,7 @@ from typing import cast
 from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.transport.http1.late_server import LateHttp
 from etcdkit.transport.mux import Mux
-from tests.unit.event_loop import run, until
+from tests.support.event_loop import run, until
 
 
 class Echo(asyncio.Protocol):

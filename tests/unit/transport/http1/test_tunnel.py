@@ -9,7 +9,7 @@ import pytest
 from etcdkit.base.log import silent_logger
 from etcdkit.transport.http1.fetch import HttpFailed, fetch
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 TARGET = "https://discovery.invalid/v2/keys/t"
 

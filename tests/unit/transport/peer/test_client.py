@@ -23,9 +23,9 @@ from etcdkit.transport.peer.client import (
 )
 from etcdkit.transport.peer.settings import Timeouts
 from etcdkit.transport.peer.urls import parse_peer_url
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport.peer.members import Member, run
-from tests.unit.transport.tls.secure import late_port, secure, settings_of
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.members import Member, run
+from tests.support.transport.secure import late_port, secure, settings_of
 
 Ask = Callable[[], Awaitable[HttpAnswer]]
 

@@ -10,8 +10,8 @@ import pytest
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_HEARTBEAT
 from etcdkit.transport.peer.connection import HEAD_BYTES_MAX, is_own_path
-from tests.patience import PATIENCE_SECONDS, until
-from tests.unit.transport.peer.members import Member, ask, read_answer, request, run
+from tests.support.patience import PATIENCE_SECONDS, until
+from tests.support.transport.members import Member, ask, read_answer, request, run
 
 
 @pytest.mark.parametrize(

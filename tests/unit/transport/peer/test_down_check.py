@@ -6,9 +6,9 @@ from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_HEARTBEAT, MSG_PROP
 from etcdkit.transport.peer.down_check import PAUSES_SECONDS
 from etcdkit.transport.peer.settings import Timeouts
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport.peer.members import Both, Member, run, until
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.members import Both, Member, run, until
 
 
 def proposal():

@@ -26,9 +26,9 @@ from etcdkit.raft.constants import (
 from etcdkit.transport.peer.network import REMOTES_MAX
 from etcdkit.transport.peer.peer import leave_out_covered
 from etcdkit.transport.peer.requests import SnapshotUpload
-from tests.exports import BytesDatabase
-from tests.patience import until
-from tests.unit.transport.peer.members import CLUSTER, Both, Member, is_attached, run
+from tests.support.exports import BytesDatabase
+from tests.support.patience import until
+from tests.support.transport.members import CLUSTER, Both, Member, is_attached, run
 
 ANY_BYTES = bytes(range(256)) * 4
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT, MSG_HEARTBEAT_RESP, MSG_PROP
-from tests.patience import until
-from tests.unit.transport.peer.members import Both, Member, run
+from tests.support.patience import until
+from tests.support.transport.members import Both, Member, run
 
 
 def test_streams_are_used_and_nothing_is_posted(tmp_path: Path) -> None:

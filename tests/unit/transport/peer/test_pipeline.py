@@ -8,8 +8,8 @@ from pathlib import Path
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft.constants import MSG_HEARTBEAT, MSG_SNAP
 from etcdkit.transport.peer.pipeline import POSTS_AT_ONCE, WAITING_MAX
-from tests.patience import until
-from tests.unit.transport.peer.members import Member, run
+from tests.support.patience import until
+from tests.support.transport.members import Member, run
 
 
 def test_many_posts_arrive_over_few_connections(tmp_path: Path) -> None:

@@ -13,9 +13,9 @@ import pytest
 from etcdkit.transport.peer.client import ConnectionPool, PeerFailure
 from etcdkit.transport.peer.probe import Prober, format_answer, parse_answer
 from etcdkit.transport.peer.urls import UrlPicker
-from tests.patience import until
-from tests.unit.transport.peer.members import Member, ask, request, run
-from tests.unit.transport.tls.secure import Echo, secure, settings_of
+from tests.support.patience import until
+from tests.support.transport.members import Member, ask, request, run
+from tests.support.transport.secure import Echo, secure, settings_of
 
 
 def test_our_answer_is_read_as_the_time_it_says() -> None:

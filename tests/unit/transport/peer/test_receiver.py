@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 
 from etcdkit.transport.peer.receiver import Receiver, SnapshotRefused
-from tests.unit.transport.peer.members import Recorder
+from tests.support.transport.members import Recorder
 
 
 def test_a_receiver_is_what_the_contract_says() -> None:

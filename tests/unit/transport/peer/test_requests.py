@@ -11,8 +11,8 @@ import pytest
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft.constants import MSG_HEARTBEAT, MSG_SNAP
 from etcdkit.transport.peer.requests import ENVELOPE_BYTES_MAX, POSTED_BYTES_MAX, SNAPSHOTS_AT_ONCE_MAX, parse_id
-from tests.patience import until
-from tests.unit.transport.peer.members import Member, ask, request, run
+from tests.support.patience import until
+from tests.support.transport.members import Member, ask, request, run
 
 
 def envelope(message: Message) -> bytes:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.transport.peer.members import Member, ask, request, run
+from tests.support.transport.members import Member, ask, request, run
 
 
 @pytest.mark.parametrize(

@@ -13,8 +13,8 @@ import pytest
 
 from etcdkit.storage.wal.files import FREED_BYTES_MAX
 from etcdkit.transport.peer.snapshot_file import WAITING_BYTES_MAX, SnapshotFile
-from tests.patience import PATIENCE_SECONDS, until
-from tests.unit.transport.peer.members import run
+from tests.support.patience import PATIENCE_SECONDS, until
+from tests.support.transport.members import run
 
 
 def new_file(directory: Path, room: list[str] | None = None) -> SnapshotFile:

@@ -8,9 +8,9 @@ from pathlib import Path
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft.constants import MSG_SNAP
 from etcdkit.transport.peer.snapshot_post import PIECE_BYTES
-from tests.exports import BytesDatabase
-from tests.patience import until
-from tests.unit.transport.peer.members import Member, run
+from tests.support.exports import BytesDatabase
+from tests.support.patience import until
+from tests.support.transport.members import Member, run
 
 SIZE = 64 << 20
 

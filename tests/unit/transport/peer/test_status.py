@@ -7,8 +7,8 @@ import asyncio
 from etcdkit.base.log import close_logger
 from etcdkit.transport.peer.counters import PeerCounters
 from etcdkit.transport.peer.status import PeerStatus
-from tests.log_output import logger_to
-from tests.unit.transport.peer.members import Output, run
+from tests.support.log_output import logger_to
+from tests.support.transport.members import Output, run
 
 
 def test_changes_are_logged_and_counted_once() -> None:

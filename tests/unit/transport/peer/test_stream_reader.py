@@ -10,8 +10,8 @@ import pytest
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_HEARTBEAT
 from etcdkit.transport.peer.frames import encode_message_frame
-from tests.patience import until
-from tests.unit.transport.peer.members import Member, run
+from tests.support.patience import until
+from tests.support.transport.members import Member, run
 
 HEAD = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
 

@@ -8,8 +8,8 @@ from pathlib import Path
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT
 from etcdkit.transport.peer.stream_kind import MSGAPP_STREAM
-from tests.patience import PATIENCE_SECONDS, until
-from tests.unit.transport.peer.members import Both, Member, request, run
+from tests.support.patience import PATIENCE_SECONDS, until
+from tests.support.transport.members import Both, Member, request, run
 
 PIECE = bytes(1 << 20)
 

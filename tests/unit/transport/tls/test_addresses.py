@@ -14,8 +14,8 @@ from etcdkit.transport import reverse_names
 from etcdkit.transport.srv import read_resolver
 from etcdkit.transport.tls.addresses import check_address, check_in_dns
 from etcdkit.transport.tls.errors import TlsRefused
-from tests.name_server import NameServer
-from tests.patience import PATIENCE_SECONDS
+from tests.support.name_server import NameServer
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def certificate(*, dns: tuple[str, ...] = (), addresses: tuple[str, ...] = ()) -> dict[str, object]:

@@ -11,10 +11,10 @@ import uvloop
 
 from etcdkit.transport.tls import TlsSettings
 from etcdkit.transport.tls.client import HandshakeFailed
-from tests.certificates import Authority
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport.tls.secure import Silent, secure, settings_of
+from tests.support.certificates import Authority
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.secure import Silent, secure, settings_of
 
 
 def failure(tmp_path: Path, **changes: str) -> str:

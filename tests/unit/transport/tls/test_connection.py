@@ -15,9 +15,9 @@ from etcdkit.transport.grpc import Call, GrpcServer, UnaryMethod
 from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsServer
 from etcdkit.transport.tls import connection as connection_module
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.event_loop import until
-from tests.unit.transport.tls.secure import LOG, Echo, Silent, secure, settings_of
+from tests.support.event_loop import until
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.secure import LOG, Echo, Silent, secure, settings_of
 
 LARGE = bytes(range(256)) * 16_384  # 4 MiB
 

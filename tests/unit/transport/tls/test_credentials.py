@@ -13,8 +13,8 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 
 from etcdkit.transport.tls import Credentials, TlsFilesError, TlsSettings
-from tests.certificates import Authority
-from tests.unit.transport.tls.secure import kept_log
+from tests.support.certificates import Authority
+from tests.support.transport.secure import kept_log
 
 LOG = logging.getLogger("test")
 

@@ -7,7 +7,7 @@ import asyncio
 import uvloop
 
 from etcdkit.transport.tls import HandshakeLimiter
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 class Visitor:

@@ -14,9 +14,9 @@ from etcdkit.transport.tls import TlsSettings
 from etcdkit.transport.tls.errors import TlsRefused
 from etcdkit.transport.tls.open_connections import REVIEW_SECONDS
 from etcdkit.transport.tls.revocation import RevocationList, identify
-from tests.certificates import Authority
-from tests.patience import until
-from tests.unit.transport.tls.secure import LOG, Silent, secure
+from tests.support.certificates import Authority
+from tests.support.patience import until
+from tests.support.transport.secure import LOG, Silent, secure
 
 
 def check(revoked, *pairs):

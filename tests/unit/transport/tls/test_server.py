@@ -15,10 +15,10 @@ import uvloop
 
 from etcdkit.base.log import close_logger
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
-from tests.certificates import Authority
-from tests.log_output import logger_to
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport.tls.secure import LOG, Echo, Lines, Silent, secure, settings_of
+from tests.support.certificates import Authority
+from tests.support.log_output import logger_to
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.secure import LOG, Echo, Lines, Silent, secure, settings_of
 
 
 async def is_let_in(server: TlsSettings, client: TlsSettings, *, checks_addresses: bool = False) -> bool:

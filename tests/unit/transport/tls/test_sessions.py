@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from etcdkit.transport.tls import TlsSettings, sessions
-from tests.certificates import Authority
-from tests.resuming_client import ResumingClient
-from tests.unit.event_loop import run
-from tests.unit.transport.tls.secure import secure
+from tests.support.certificates import Authority
+from tests.support.event_loop import run
+from tests.support.resuming_client import ResumingClient
+from tests.support.transport.secure import secure
 
 WAYS = {
     "1.3": {},

@@ -9,9 +9,9 @@ import pytest
 import uvloop
 
 from etcdkit.transport.tls import Credentials, TlsSettings
-from tests.certificate_table import IS_CA, KUBERNETES, NAME, RECIPES, Recipe, issue, prepare, trust
-from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport.tls.secure import LOG, Silent, secure
+from tests.support.certificate_table import IS_CA, KUBERNETES, NAME, RECIPES, Recipe, issue, prepare, trust
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.transport.secure import LOG, Silent, secure
 
 
 class Asking(Silent):

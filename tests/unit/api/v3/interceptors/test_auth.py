@@ -11,9 +11,9 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.http2.server import StreamMethod
+from tests.support.event_loop import until
 from tests.unit.api.v3.auth_calls import TokenCall, open_auth_world
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.event_loop import until
 
 ROOT_ONLY = [
     ("KV/Compact", pb.CompactionRequest(revision=1)),

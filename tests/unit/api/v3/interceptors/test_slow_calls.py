@@ -12,7 +12,7 @@ from etcdkit.base.errors import KeyNotFound
 from etcdkit.base.log import DEBUG
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.mvcc.answer import Answer
-from tests.log_output import logger_to
+from tests.support.log_output import logger_to
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.log_lines import Lines, logger_with
 

@@ -16,9 +16,9 @@ from etcdkit.cli.etcdctl.interruption import Interrupted
 from etcdkit.client.aio.runtime import AsyncFlag
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.grpc_methods import GrpcApi
+from tests.support.event_loop import run, until
+from tests.support.server.running_server import running_server
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.running_server import running_server
-from tests.unit.event_loop import run, until
 
 
 async def new_candidate(api: GrpcApi, lost: AsyncFlag) -> Candidate:

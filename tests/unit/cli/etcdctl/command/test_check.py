@@ -16,9 +16,9 @@ from etcdkit.cli.etcdctl.load import LoadResult
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import flags_of
 from etcdkit.cli.etcdctl.table_clusters import CHECK
-from tests.harness import EtcdProcess, start_etcd
-from tests.ours import ours_binary
-from tests.patient_client import patient_client
+from tests.support.harness import EtcdProcess, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patient_client import patient_client
 
 
 @pytest.fixture(scope="module")

@@ -20,9 +20,9 @@ from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of, inherited_flags
 from etcdkit.cli.etcdctl2.main import run as run_api_2
 from etcdkit.testing import EtcdServer
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 CONTEXTS = """
 [prod]

@@ -11,10 +11,10 @@ import pytest
 
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.main import run
-from tests.harness import clean_environment, start_etcd
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import reference_binary
+from tests.support.harness import clean_environment, start_etcd
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.reference import reference_binary
 
 
 @pytest.mark.parametrize("words", [["dashboard", "x"], ["dashboard", "--port=65536"], ["dashboard", "--port=-1"]])

@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.cli.etcdctl.command import keep_alive
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 class SlowLease:

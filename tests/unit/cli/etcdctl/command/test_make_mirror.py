@@ -10,9 +10,9 @@ from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.command.make_mirror import choose_prefix
 from etcdkit.cli.etcdctl.table_clusters import MAKE_MIRROR
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS
 
 FLAGS = FlagSet(MAKE_MIRROR.flags)
 

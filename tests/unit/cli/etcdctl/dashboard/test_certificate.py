@@ -2,10 +2,10 @@ import json
 from urllib.request import ProxyHandler, Request, build_opener
 
 from etcdkit.cli.etcdctl.dashboard.certificate import find_certificate_user
-from tests.certificates import Authority
 from tests.e2e.dashboard.test_dashboard import lent
-from tests.harness import free_port
-from tests.patience import PATIENCE_SECONDS
+from tests.support.certificates import Authority
+from tests.support.harness import free_port
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def test_a_file_that_is_no_certificate_names_nobody(tmp_path):

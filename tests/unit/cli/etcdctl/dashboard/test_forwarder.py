@@ -17,8 +17,8 @@ from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.harness import start_etcd
-from tests.reference import reference_binary
+from tests.support.harness import start_etcd
+from tests.support.reference import reference_binary
 
 
 def test_members_are_reached_at_the_given_endpoints(tmp_path: Path) -> None:

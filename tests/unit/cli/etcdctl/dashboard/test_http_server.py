@@ -15,7 +15,7 @@ from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.guard import HEADER, Guard
 from etcdkit.cli.etcdctl.dashboard.http_server import DashboardServer
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 
 def serve(scenario: Callable[[http.client.HTTPConnection], None]) -> None:

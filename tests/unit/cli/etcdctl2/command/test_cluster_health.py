@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.harness import free_port
+from tests.support.harness import free_port
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, ctl, member_with
 
 

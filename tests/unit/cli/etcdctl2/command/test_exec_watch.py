@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness import clean_environment
-from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.support.harness import clean_environment
+from tests.support.ours import ours_binary
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.unit.cli.etcdctl2.command.test_watch import CHANGE, CLEARED, DIRECTORY
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, member_with
 

@@ -10,8 +10,8 @@ from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.client.rpc import method
 from etcdkit.pb.rpc_pb2 import PutRequest
-from tests.harness_cluster import start_etcd_cluster
-from tests.ours import ours_binary
+from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.ours import ours_binary
 from tests.unit.cli.etcdutl.member_files import write_member
 
 

@@ -17,14 +17,14 @@ from etcdkit.storage.backend.offline import defragment_store
 from etcdkit.storage.backend.store_version import expects_checksums
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.exports import export_to_file
-from tests.small_disk import MIB, small_disk
-from tests.unit.storage.stored import open_migrated, open_without_checksums
+from tests.support.exports import export_to_file
+from tests.support.small_disk import MIB, small_disk
+from tests.support.storage.stored import open_migrated, open_without_checksums
 
 DATA = "snap/db"
 KILLED_AFTER_ONE_STEP = """
 import os, pathlib, sys
-from tests.unit.storage.stored import open_migrated
+from tests.support.storage.stored import open_migrated
 from etcdkit.storage.backend.checksums import migration
 migration.STEP_CHUNKS, step = 1, migration._step
 migration._step = lambda *arguments: step(*arguments) and os.kill(os.getpid(), 9)

@@ -13,9 +13,9 @@ from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.offline import defragment_store
 from etcdkit.storage.schema.buckets import AUTH_USERS, KEY
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.exports import export_to_file
-from tests.patience import wait_until
-from tests.unit.storage.stored import change_in_place, import_bolt
+from tests.support.exports import export_to_file
+from tests.support.patience import wait_until
+from tests.support.storage.stored import change_in_place, import_bolt
 
 RECORD = encode_revision(2, 300)
 

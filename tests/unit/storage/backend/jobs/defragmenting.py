@@ -11,7 +11,7 @@ import time
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import AUTH_USERS, KEY
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS
 
 KEPT = 400
 LONG_NAME = b"user" * 200

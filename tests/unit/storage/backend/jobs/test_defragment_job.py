@@ -21,9 +21,9 @@ from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.bolt.import_bolt import build_version
 from etcdkit.storage.schema.buckets import KEY, LEASE
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.exports import export_to_file
-from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.small_disk import MIB, small_disk
+from tests.support.exports import export_to_file
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.small_disk import MIB, small_disk
 from tests.unit.storage.backend.jobs import defragmenting
 from tests.unit.storage.backend.jobs.defragmenting import KEPT, check, poll_until, steps_of, write
 

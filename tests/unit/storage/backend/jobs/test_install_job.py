@@ -16,7 +16,7 @@ from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.bolt.import_bolt import build_version
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import AUTH
-from tests.exports import export_to_file
+from tests.support.exports import export_to_file
 
 
 @pytest.fixture

@@ -21,8 +21,8 @@ from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.exports import export_to_file, save_stream
-from tests.unit.storage.stored import import_bolt
+from tests.support.exports import export_to_file, save_stream
+from tests.support.storage.stored import import_bolt
 
 
 class Writer:

@@ -12,7 +12,7 @@ from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, OVERFLOW, Page
 from etcdkit.storage.backend.salvage.walk import Gap, Salvage, read_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.unit.storage.stored import open_without_checksums
+from tests.support.storage.stored import open_without_checksums
 
 Found = dict[bytes, bytes]
 
