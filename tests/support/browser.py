@@ -14,11 +14,12 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 import time
 from base64 import b64decode
-from collections.abc import Mapping
-from contextlib import ExitStack
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Final
@@ -95,12 +96,19 @@ class Browser:
         self.send("Browser.setDownloadBehavior", saving)
         target = self.send("Target.createTarget", {"url": "about:blank", "browserContextId": context})["targetId"]
         session = self.send("Target.attachToTarget", {"targetId": target, "flatten": True})["sessionId"]
-        page = self.pages[session] = Page(self, session)
+        page = self.pages[session] = Page(self, session, context)
         for domain in ("Page", "Runtime", "Log"):
             page.send(f"{domain}.enable")
         page.resize(width, height, is_dark=is_dark)
         page.go(url)
         return page
+
+    def clear(self) -> None:
+        """Close all pages, and remove their downloads."""
+        for page in self.pages.values():
+            self.send("Target.disposeBrowserContext", {"browserContextId": page.context})
+        self.pages.clear()
+        shutil.rmtree(self.downloads, ignore_errors=True)
 
     def send(self, method: str, parameters: Mapping[str, Any] | None = None, session: str = "") -> Any:
         """Send one command and return its result. Events that come meanwhile are given to their pages."""
@@ -123,7 +131,8 @@ class Browser:
 class Page:
     """One tab."""
 
-    def __init__(self, browser: Browser, session: str) -> None:
+    def __init__(self, browser: Browser, session: str, context: str) -> None:
+        self.context = context
         self._browser = browser
         self._session = session
         self.problems: list[str] = []
@@ -150,6 +159,16 @@ class Page:
     def go(self, url: str) -> None:
         self.send("Page.navigate", {"url": url})
         self.wait("document.readyState === 'complete'")
+
+    @contextmanager
+    def hidden(self) -> Iterator[None]:
+        """Put another tab in front of this one."""
+        other = self._browser.send("Target.createTarget", {"url": "about:blank", "browserContextId": self.context})
+        self.wait("document.hidden")
+        yield
+        self._browser.send("Target.closeTarget", other)
+        self.send("Page.bringToFront")
+        self.wait("!document.hidden")
 
     def run(self, script: str) -> Any:
         """Return the value of an expression."""

@@ -3,42 +3,20 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager
-from functools import partial
 from pathlib import Path
 
 import pytest
 
 from etcdkit.base.version import RELEASE
 from tests.e2e import dashboard_walk as walk
+from tests.e2e.dashboard_walk import lent
 from tests.support.browser import Browser, Page
 from tests.support.dashboard_data import fill
 from tests.support.harness import clean_environment, start_etcd
 from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
-from tests.support.machine import find_program, need
 from tests.support.ours import ours_binary
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
-
-
-@pytest.fixture
-def browser(tmp_path: Path) -> Iterator[Browser]:
-    program = need("chromium", partial(find_program, "chromium"))
-    with Browser(program, tmp_path) as running:
-        yield running
-
-
-@contextmanager
-def lent(endpoints: str, *flags: str) -> Iterator[str]:
-    """Run `etcdctl dashboard`, and yield the address that it prints."""
-    command = [str(ours_binary("etcdctl")), f"--endpoints={endpoints}", *flags, "dashboard"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=clean_environment()) as process:
-        assert process.stdout is not None
-        try:
-            yield process.stdout.readline().decode().strip()
-        finally:
-            process.terminate()
 
 
 def test_each_view(tmp_path: Path, browser: Browser) -> None:

@@ -11,7 +11,7 @@ import pytest
 
 from etcdkit.base.version import RELEASE
 from tests.compat.security.test_tls_cluster_real import wait_printed
-from tests.e2e.dashboard.test_dashboard import lent
+from tests.e2e.dashboard_walk import lent
 from tests.support.harness import clean_environment
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary

@@ -18,7 +18,7 @@ from etcdkit.api.dashboard.quorum import (
     judge,
     next_step,
 )
-from etcdkit.base.errors import INVALID_ARGUMENT, EtcdError
+from etcdkit.base.errors import INVALID_ARGUMENT, PERMISSION_DENIED, EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import WrongMember
@@ -79,6 +79,17 @@ async def overview(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
         "after_addition": after_addition(voices)._asdict(),
         "members": [_describe(each, voices, alarms, newest.leader, index) for each in found],
     }
+
+
+async def feel_pulse(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
+    """Return at once if a member answers. By this, the page knows whether what it shows is current."""
+    try:
+        status = await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest())
+    except EtcdError as error:
+        if error.code != PERMISSION_DENIED:
+            raise
+        return {"has_leader": True}  # Some releases give their status only to root. A refusal is an answer, too.
+    return {"has_leader": status.leader != 0}
 
 
 async def find_v2_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:

@@ -18,6 +18,7 @@ Streaming = Callable[[ClusterCalls, Fields], AsyncGenerator[bytes, None]]
 READS: Final[Mapping[str, Answering]] = {
     "login": access.log_in,
     "overview": members.overview,
+    "pulse": members.feel_pulse,
     "v2": members.find_v2_keys,
     "folder": folders.list_folder,
     "search": folders.search_keys,

@@ -1,8 +1,16 @@
-// Sends the page's requests. The user's token is only in this module's memory: it ends with the tab.
+// Sends the page's requests. The user's token is only in this module's memory: it ends with a reload.
 
 const SECRET = "etcd-dashboard-secret";
 // As in app.py. The server stops reading a longer request, which a browser may report as a lost connection.
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
+
+// How long the server may be silent. A member gives up a request after 7 s, and a client that is limited waits for 10 s.
+const TIMEOUT = 20000;
+// The pulse is repeated anyway, and a browser has few connections. The others take as long as the store is large.
+const TIMEOUTS = { pulse: 4000, compact: 3600000, defragment: 3600000, snapshot: 3600000 };
+// The statuses of a cancelled request, of an unavailable cluster, and of a proxy without an answer.
+const UNANSWERED = [0, 408, 499, 502, 503, 504];
+const NO_SERVER = "The server of this page does not answer.";
 
 // Errors of etcd that leave open what to do.
 const EXPLANATIONS = {
@@ -10,6 +18,9 @@ const EXPLANATIONS = {
     "The cluster refuses this until all members have been connected for some seconds. Please try again.",
   "invalid auth management": "While authentication is on, the user root must exist and have the role root.",
   "permission denied": "Your roles do not allow this (permission denied).",
+  "no leader": "The cluster has no leader.",
+  "mvcc: required revision has been compacted": "That revision has been compacted.",
+  "mvcc: database space exceeded": "The space quota is used up. Maintenance says how to free space.",
 };
 
 let token = "";
@@ -30,66 +41,106 @@ function takeSecret() {
 const secret = takeSecret();
 
 export class Refused extends Error {
-  constructor(text, status) {
+  // `isUnanswered`: nothing was decided, so a write may have been carried out.
+  constructor(text, status, isUnanswered = false) {
     super(text);
     this.status = status;
+    this.isUnanswered = isUnanswered;
   }
 }
 
-async function send(name, fields, signal) {
+// Returns an error of etcd, of gRPC or of a proxy in plain words.
+export function explain(text) {
+  const reason = text.replace(/^(etcdserver|auth): /, "");
+  if (/deadline exceeded|timed out/i.test(reason)) return "The cluster did not answer in time.";
+  if (/connection (error|refused|reset|closed|lost)|is closing|\bEOF\b|unavailable/i.test(reason))
+    return "The member does not answer. Is it running?";
+  return EXPLANATIONS[reason] ?? reason;
+}
+
+// One request, which ends if its caller aborts it, or if the server is silent for too long.
+class Exchange {
+  constructor(name, signal) {
+    this.limit = TIMEOUTS[name] ?? TIMEOUT;
+    this.caller = signal;
+    this.own = new AbortController();
+    this.signal = signal ? AbortSignal.any([signal, this.own.signal]) : this.own.signal;
+  }
+
+  // Waits for the head of the response, or for a piece of its body.
+  async wait(coming) {
+    const timer = this.limit < Infinity && setTimeout(() => this.own.abort(), this.limit);
+    try {
+      return await coming;
+    } catch (error) {
+      throw this.caller?.aborted ? error : new Refused(NO_SERVER, 0, true);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async *pieces(stream) {
+    const reader = stream.getReader();
+    for (let piece; !(piece = await this.wait(reader.read())).done; ) yield piece.value;
+  }
+}
+
+async function send(name, fields, exchange) {
   const headers = { "X-Etcd-Dashboard": secret };
   const sent = { token, user: session.user };
   if (token) headers["X-Etcd-Token"] = token;
   const body = new Blob([JSON.stringify(fields)]);
   if (body.size > BODY_BYTES_MAX) throw new Refused("The request is too large for the dashboard.", 413);
-  let response;
-  try {
-    response = await fetch(`api/${name}`, { method: "POST", headers, body, signal });
-  } catch (error) {
-    if (signal?.aborted) throw error;
-    throw new Refused("The server of this page does not answer.", 0);
-  }
+  const response = await exchange.wait(fetch(`api/${name}`, { method: "POST", headers, body, signal: exchange.signal }));
   if (response.ok) return response;
-  const text = await response.text();
+  const text = await exchange.wait(response.text());
   let reason = text.trim();
   try {
     reason = JSON.parse(text).error;
   } catch {
-    // A refusal of the guard is plain text.
+    // A refusal of the guard is plain text, and a proxy sends a page of its own.
+    if (UNANSWERED.includes(response.status)) reason = NO_SERVER;
   }
   if (response.status === 401) {
     if (name !== "change-password" && name !== "login") await renewal;
     // The refusal of a token that has been replaced meanwhile says nothing about the new one.
     if (!token || token === sent.token) document.dispatchEvent(new CustomEvent("login-needed"));
-    else if (session.user === sent.user) return send(name, fields, signal);
+    else if (session.user === sent.user) return send(name, fields, exchange);
   }
-  reason = reason.replace(/^(etcdserver|auth): /, "");
-  throw new Refused(EXPLANATIONS[reason] ?? reason, response.status);
+  const isUnanswered = UNANSWERED.includes(response.status) && !reason.endsWith("unhealthy cluster");
+  throw new Refused(explain(reason), response.status, isUnanswered);
 }
 
 export async function ask(name, fields = {}, signal = undefined) {
-  return (await send(name, fields, signal)).json();
+  const exchange = new Exchange(name, signal);
+  return exchange.wait((await send(name, fields, exchange)).json());
 }
 
 // Calls `take` with each line of an answer that has no end, or a late one.
 export async function follow(name, fields, take, signal) {
-  const reader = (await send(name, fields, signal)).body.pipeThrough(new TextDecoderStream()).getReader();
+  const exchange = new Exchange(name, signal);
+  const response = await send(name, fields, exchange);
+  if (name === "watch") exchange.limit = Infinity; // It is silent while nothing changes. The pulse finds a hang.
   let rest = "";
-  for (;;) {
-    const { value, done } = await reader.read();
-    if (done) return;
-    const lines = (rest + value).split("\n");
+  for await (const piece of exchange.pieces(response.body.pipeThrough(new TextDecoderStream()))) {
+    const lines = piece.split("\n");
+    lines[0] = rest + lines[0];
     rest = lines.pop();
     for (const line of lines) {
       const fieldsOfLine = JSON.parse(line);
-      if (fieldsOfLine.error) throw new Refused(fieldsOfLine.error, 0);
+      if (fieldsOfLine.error) throw new Refused(explain(fieldsOfLine.error), 0);
       take(fieldsOfLine);
     }
   }
 }
 
 export async function download(name, fields, fileName, check = () => "") {
-  const blob = await (await send(name, fields)).blob();
+  const exchange = new Exchange(name);
+  const response = await send(name, fields, exchange);
+  // A browser can keep blobs on its disk.
+  const pieces = [];
+  for await (const piece of exchange.pieces(response.body)) pieces.push(new Blob([piece]));
+  const blob = new Blob(pieces, { type: "application/octet-stream" });
   const fault = await check(blob);
   if (fault) throw new Refused(fault, 0);
   const link = document.createElement("a");

@@ -2,10 +2,12 @@
 //
 //   #/cluster   #/keys/key/<base64>   #/keys/folder/<base64>   #/live/<base64>   ...
 
+import { observeAge, outdated, startPulse, stopPulse } from "./age.js";
 import { loadSession, logOut, session } from "./api.js";
 import { confirm } from "./dialog.js";
 import { el, icon } from "./dom.js";
 import { countDrafts, dropDraftsOfOthers } from "./drafts.js";
+import { markOutdated } from "./outdated.js";
 import * as access from "./pages/access.js";
 import * as care from "./pages/care.js";
 import * as cluster from "./pages/cluster.js";
@@ -72,6 +74,7 @@ function route() {
 function askForLogin() {
   if (isLoggingIn) return;
   isLoggingIn = true;
+  stopPulse();
   document.body.classList.add("is-logging-in");
   page.className = "";
   open(() =>
@@ -119,6 +122,7 @@ async function start() {
     askForLogin();
     return;
   }
+  startPulse();
   refresh();
   await Promise.race([loadRights(), new Promise((resolve) => setTimeout(resolve, RIGHTS_WAIT))]);
   isStarting = false;
@@ -132,8 +136,9 @@ document
       el("a", { href: `#/${name}`, "data-view": name }, icon(name), el("span", {}, title)),
     ),
   );
+observeAge(markOutdated);
 observe((state, error) => {
-  const tone = error ? "bad" : state.verdict.tone;
+  const tone = error || outdated() ? "bad" : state.verdict.tone;
   document.querySelector('#nav a[data-view="cluster"]').dataset.tone = tone;
 });
 document.addEventListener("login-needed", askForLogin);

@@ -1,5 +1,6 @@
 // What the page knows of the cluster: asked every few seconds, while somebody looks. Keeps the numbers of ten minutes.
 
+import { observeAge, poll } from "./age.js";
 import { ask } from "./api.js";
 
 const PAUSE = 4000;
@@ -9,37 +10,41 @@ const KEPT = 150;
 const listeners = new Set();
 const samples = [];
 let latest = null;
-let timer = 0;
+let failure = null;
+let again = null;
 
 export function overview() {
   return latest;
 }
 
-// Calls `listener` now and with each new overview, until the returned function is called.
+// Calls `listener` now, with each new overview, and when its age changes, until the returned function is called.
+// It gets the overview, or else why there is none.
 export function observe(listener) {
   listeners.add(listener);
-  if (latest) listener(latest, null);
+  if (latest || failure) listener(latest, failure);
   return () => listeners.delete(listener);
 }
 
-export async function refresh() {
-  clearTimeout(timer);
-  try {
-    latest = await ask("overview");
-    samples.push({ at: Date.now(), members: latest.members });
-    if (samples.length > KEPT) samples.shift();
-    for (const listener of listeners) listener(latest, null);
-  } catch (error) {
-    for (const listener of listeners) listener(latest, error);
-    if (error.status === 401) return;
-  }
-  clearTimeout(timer);
-  timer = setTimeout(() => (document.hidden ? wait() : refresh()), samples.length > 2 ? PAUSE : FIRST_PAUSE);
+export function refresh() {
+  if (again) return again();
+  again = poll(document.body, {
+    read: async (signal) => ({ state: await ask("overview", {}, signal), at: Date.now() }),
+    draw: ({ state, at }) => {
+      samples.push({ at, members: state.members });
+      if (samples.length > KEPT) samples.shift();
+      publish(state, null);
+    },
+    fail: (error) => publish(null, error),
+    pause: () => (samples.length > 2 ? PAUSE : FIRST_PAUSE),
+  });
 }
 
-function wait() {
-  document.addEventListener("visibilitychange", refresh, { once: true });
+function publish(state, error) {
+  [latest, failure] = [state, error];
+  for (const listener of listeners) listener(latest, failure);
 }
+
+observeAge(() => (latest || failure) && publish(latest, failure));
 
 // Returns the points of one line: [time, value or null if there was nothing to measure].
 function line(member, value) {

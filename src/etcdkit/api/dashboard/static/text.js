@@ -92,6 +92,10 @@ export function plural(count, noun) {
   return `${showNumber(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
+export function showTime(time) {
+  return new Date(time).toLocaleTimeString("en-GB");
+}
+
 export function showSeconds(seconds) {
   if (seconds >= 86400) return `${Math.floor(seconds / 86400)} d ${Math.floor((seconds % 86400) / 3600)} h`;
   if (seconds >= 3600) return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`;

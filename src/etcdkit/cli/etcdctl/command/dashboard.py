@@ -58,6 +58,6 @@ async def _serve(session: Session, port: int) -> None:
     print("Open this address in a browser. Press Ctrl+C to end.", file=sys.stderr)
     sys.stdout.flush()
     try:
-        await asyncio.Event().wait()
+        await forwarder.keep_connected()
     finally:
         await forwarder.close()

@@ -1,6 +1,7 @@
 """The calls of `etcdctl dashboard`: one client for the cluster, and one for each address of a member.
 
-A member is reached at the endpoint that was given for it; otherwise, at an address that it advertises.
+A member is reached at the endpoint that was given for it; otherwise, at an address that it advertises. If the
+given endpoints stop answering, the client for the cluster moves to another member.
 """
 
 from __future__ import annotations
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
     from etcdkit.client.rpc.aio import AsyncRpcClient
 
 LOOK_SECONDS_MAX: Final = 2.0
+# A call that takes longer is a reason to look whether its member still answers.
+DOUBT_SECONDS: Final = 1.0
 
 
 class Forwarder:
@@ -42,6 +45,9 @@ class Forwarder:
         self.answer_seconds = ANSWER_SECONDS_DEFAULT
         self._session = session
         self._cluster = session.make_async_client(is_quiet=True)
+        self._endpoints = list(session.endpoints)  # those of `_cluster`
+        self._in_doubt = asyncio.Event()
+        self._members: list[rpc.Member] = []
         self._cluster_id = 0  # of the last member list, from which callers take their members
         self._clients: dict[str, AsyncRpcClient] = {}  # by endpoint
         self._given: dict[str, int] = {}  # the member ID at each given endpoint that has answered
@@ -49,19 +55,24 @@ class Forwarder:
 
     @property
     def is_one_member(self) -> bool:
-        return len(self._session.endpoints) == 1
+        return len(self._endpoints) == 1 and self._endpoints == list(self._session.endpoints)
 
     async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
         if at is not None:
             return await self._route(at).call(target, request)
+        doubt = asyncio.get_running_loop().call_later(DOUBT_SECONDS, self._in_doubt.set)
         try:
             answer = await self._cluster.call(target, request)
         except EtcdError as error:  # The page shows only the text.
+            if error.code == UNAVAILABLE:
+                self._in_doubt.set()
             raise explain(error, is_write=is_write(target)) from None
+        finally:
+            doubt.cancel()
         if isinstance(answer, rpc.MemberListResponse):
             if answer.header.cluster_id != self._cluster_id:
                 self._given.clear()
-            self._cluster_id = answer.header.cluster_id
+            self._cluster_id, self._members = answer.header.cluster_id, list(answer.members)
             # Now, so that an endpoint that is down does not use up the time limit of calls to other members.
             await asyncio.gather(*(self._identify(each) for each in self._session.endpoints if each not in self._given))
         return answer
@@ -85,7 +96,7 @@ class Forwarder:
         return ""
 
     async def find_split(self) -> str:
-        if self.is_one_member:
+        if len(self._session.endpoints) == 1:
             return ""
         clients = {endpoint: self._client(endpoint) for endpoint in self._session.endpoints}
         readings = []
@@ -97,13 +108,36 @@ class Forwarder:
 
     async def has_v2_keys(self) -> bool | None:
         context = self._session.ssl_context()
-        for endpoint in self._session.endpoints:
+        for endpoint in self._endpoints:
             try:
                 answer = await asyncio.to_thread(fetch_page, endpoint, KEYS_PATH, context, seconds=LOOK_SECONDS_MAX)
             except (NoResponse, OSError):
                 continue
             return None if answer.status == HTTPStatus.UNAUTHORIZED else lists_keys(answer)
         raise EtcdError("no endpoint answers HTTP requests", UNAVAILABLE)
+
+    async def keep_connected(self) -> None:
+        """Move to another voter whenever no endpoint in use answers. Never returns."""
+        while True:
+            await self._in_doubt.wait()
+            spares = [url for member in self._members if not member.isLearner for url in self._endpoints_of(member)]
+            candidates = list(dict.fromkeys([*self._endpoints, *spares]))
+            answers = await asyncio.gather(*(self._answers(endpoint) for endpoint in candidates))
+            answering = [endpoint for endpoint, answer in zip(candidates, answers, strict=True) if answer]
+            if answering and answering[0] not in self._endpoints:
+                self._endpoints = answering[:1]
+                silent, self._cluster = self._cluster, self._session.make_async_client(self._endpoints, is_quiet=True)
+                await silent.close()  # This ends its watches, which the page then continues.
+            self._in_doubt.clear()
+
+    async def _answers(self, endpoint: str) -> bool:
+        """Return whether a member of this cluster answers there."""
+        try:
+            async with asyncio.timeout(LOOK_SECONDS_MAX):
+                answer = await self._client(endpoint).call(method.CLUSTER_MEMBER_LIST, rpc.MemberListRequest())
+        except (EtcdError, TimeoutError):
+            return False
+        return answer.header.cluster_id == self._cluster_id
 
     async def close(self) -> None:
         """Close all connections."""

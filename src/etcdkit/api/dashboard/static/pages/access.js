@@ -1,36 +1,40 @@
 // Users, roles, and the question "what may X do with key K?".
 
+import { poll } from "../age.js";
 import { ask, session } from "../api.js";
 import { button, dataTable, el, field } from "../dom.js";
 import { readKey, showKey, showName } from "../text.js";
 import * as accounts from "./accounts.js";
 
-export async function show(page) {
+// Each reading of users and roles goes through the cluster's log.
+const PAUSE = 30000;
+
+export function show(page) {
   page.append(el("h1", {}, "Access"));
   const content = el("div", {}, el("p", { class: "soft" }, "Reading …"));
   page.append(content);
-  async function load() {
-    try {
-      const answer = await ask("access", { name: session.user });
-      // Only root may change users and roles, and only root sees all of them.
-      const action = (label, dialog, { look = "small", name = null } = {}) =>
-        answer.is_complete &&
-        button(label, async () => (await dialog()) && load(), {
-          class: `change ${look}`,
-          "aria-label": name,
-          title: name,
-        });
-      content.replaceChildren(
-        state(answer),
-        ...(answer.users.length ? [question(answer.users)] : []),
-        ...userTable(answer, action),
-        ...roleTable(answer, action),
-      );
-    } catch (error) {
-      content.replaceChildren(el("p", { class: "error" }, error.message));
-    }
+  function draw(answer) {
+    // Only root may change users and roles, and only root sees all of them.
+    const action = (label, dialog, { look = "small", name = null } = {}) =>
+      answer.is_complete &&
+      button(label, async () => (await dialog()) && load(), {
+        class: `change ${look}`,
+        "aria-label": name,
+        title: name,
+      });
+    content.replaceChildren(
+      state(answer),
+      ...(answer.users.length ? [question(answer.users)] : []),
+      ...userTable(answer, action),
+      ...roleTable(answer, action),
+    );
   }
-  await load();
+  const load = poll(content, {
+    read: (signal) => ask("access", { name: session.user }, signal),
+    draw,
+    fail: (error) => content.replaceChildren(el("p", { class: "error" }, error.message)),
+    pause: () => PAUSE,
+  });
 }
 
 function state({ is_enabled: isEnabled, is_complete: isComplete, users }) {

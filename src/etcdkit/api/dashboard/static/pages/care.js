@@ -1,5 +1,6 @@
 // Work on the cluster. Each action says what it means before it is done.
 
+import { command, steps } from "../advice.js";
 import { ask, download } from "../api.js";
 import { confirm, notice, trying } from "../dialog.js";
 import { button, dataTable, el, field } from "../dom.js";
@@ -8,6 +9,10 @@ import { plural, showNumber, showSize } from "../text.js";
 import { v2Banner } from "../v2.js";
 
 const KEPT_REVISIONS = 1000;
+const ALARM_STEPS = {
+  NOSPACE: "Delete the keys that you do not need. Compact the history. Defragment each member. Clear the alarm.",
+  CORRUPT: "Run `etcdctl doctor`, to see whose data differ. Replace that member. Clear the alarm.",
+};
 
 export function show(page) {
   const content = el("div", {}, el("p", { class: "soft" }, "Asking all members …"));
@@ -15,7 +20,11 @@ export function show(page) {
   const v2 = v2Banner("An upstream member's snapshot omits them. On such a member, use", "ETCDCTL_API=2 etcdctl backup");
   let shown = "";
   return observe((state, error) => {
-    if (!state || error) return;
+    if (error) {
+      shown = "";
+      content.replaceChildren(el("p", { class: "error" }, error.message));
+      return;
+    }
     // Only what is shown here counts: a list that is drawn anew loses the focus.
     const now = JSON.stringify(
       state.members.map((member) => [
@@ -45,10 +54,8 @@ function alarms(state) {
     "section",
     { class: "card warn" },
     el("h2", {}, `Alarm: ${raised.join(", ")}`),
-    el(
-      "p",
-      {},
-      "NOSPACE: the store has reached its quota. Compact, defragment each member, then clear the alarm. CORRUPT: the data of the members differ; replace the member that raised it.",
+    Object.entries(ALARM_STEPS).map(
+      ([alarm, advice]) => state.members.some((member) => member.alarms.includes(alarm)) && steps(advice),
     ),
     button(
       "Clear alarms …",
@@ -240,7 +247,7 @@ async function addMember() {
   };
   isLearner.addEventListener("change", explain);
   explain();
-  let command = "";
+  let start = "";
   const isDone = await act({
     title: "Add a member",
     input: [
@@ -251,7 +258,7 @@ async function addMember() {
     ],
     label: "Add",
     run: async () =>
-      ({ command } = await ask("add-member", {
+      ({ command: start } = await ask("add-member", {
         name: name.value,
         peer_urls: urls.value,
         is_learner: isLearner.checked,
@@ -263,7 +270,7 @@ async function addMember() {
       title: "Now start it",
       body: [
         el("p", {}, "Run this there, and add the flags for its client URLs:"),
-        el("pre", { class: "value" }, command),
+        command(start),
       ],
       label: "Done",
       action: () => {},

@@ -1,5 +1,8 @@
 // The cluster in one sentence, its members, and their numbers of the last minutes.
 
+import { steps } from "../advice.js";
+import { outdated } from "../age.js";
+import { explain } from "../api.js";
 import { chart } from "../chart.js";
 import { dataTable, el } from "../dom.js";
 import { observe, p99, rate } from "../state.js";
@@ -13,21 +16,29 @@ const COLORS = ["one", "two", "three", "four", "five", "six", "seven"];
 
 export function show(page) {
   const sentence = el("h1", { class: "verdict" }, "Asking all members …");
-  const nextStep = el("p", { class: "next-step" });
+  const nextStep = el("div", { class: "next-step" });
   const facts = el("p", { class: "soft facts" }, " ");
   const table = el("div", { class: "members" });
   const charts = el("div", { class: "charts" });
   const legend = el("p", { class: "legend" });
   page.append(sentence, nextStep, facts, table, el("h2", {}, "Last minutes"), legend, charts);
+  let advice = "";
   return observe((state, error) => {
-    nextStep.textContent = error ? "" : state.next_step;
+    // A list that is drawn anew loses the selection.
+    if (advice !== (state?.next_step ?? "")) {
+      advice = state?.next_step ?? "";
+      nextStep.replaceChildren(advice && steps(advice));
+    }
     if (error) {
       sentence.className = "verdict bad";
-      sentence.textContent = error.status === 0 ? "The server of this page does not answer." : error.message;
+      sentence.textContent = error.message;
+      for (const part of [facts, table, legend, charts]) part.replaceChildren();
       return;
     }
-    sentence.className = `verdict ${state.verdict.tone}`;
-    sentence.textContent = state.verdict.text;
+    // Without a leader, only bad news can be current.
+    const isOld = outdated() && (outdated().isSilent || state.verdict.tone !== "bad");
+    sentence.className = `verdict ${isOld ? "" : state.verdict.tone}`;
+    sentence.textContent = isOld ? `Unknown. Last known: ${state.verdict.text}` : state.verdict.text;
     facts.textContent = `${plural(state.members.length, "member")} · revision ${showNumber(state.revision)} · term ${state.term} · cluster ${state.cluster}`;
     table.replaceChildren(membersTable(state.members));
     legend.replaceChildren(
@@ -86,10 +97,6 @@ function memberRow(member) {
 function showLag(member) {
   if (!member.is_lag_exact) return member.lag ? `${showNumber(member.lag)} or more entries behind` : "unknown";
   return member.lag > LAG_SHOWN ? `${showNumber(member.lag)} entries behind` : "up to date";
-}
-
-export function explain(error) {
-  return /refused|connect|EOF|unavailable|lost/i.test(error) ? "Does not answer. Is it running?" : error;
 }
 
 function meter(member) {

@@ -1,11 +1,10 @@
 // Who causes the load: the busiest clients and prefixes of the last minute, for each member.
 
-import { ask } from "../api.js";
+import { poll } from "../age.js";
+import { ask, explain } from "../api.js";
 import { dataTable, el } from "../dom.js";
 import { showKey, showName, showNumber, showSize } from "../text.js";
-import { explain } from "./cluster.js";
 
-const PAUSE = 5000;
 const showRate = (rate) => (rate > 0 && rate < 0.1 ? "below 0.1" : showNumber(Number(rate.toFixed(rate < 10 ? 1 : 0))));
 const COLUMNS = {
   "Requests/s": (row) => showRate(row.requests),
@@ -25,28 +24,12 @@ export function show(page) {
     el("div", { class: "tools wide" }, el("label", {}, "Order by", order), el("label", {}, "Depth", depth)),
     members,
   );
-  let timer = 0;
-  let loading = new AbortController();
-  function stop() {
-    clearTimeout(timer);
-    loading.abort();
-  }
-  async function load() {
-    stop();
-    const { signal } = (loading = new AbortController());
-    try {
-      const answer = await ask("top", { depth: Number(depth.value), by_bytes: order.value === "bytes" }, signal);
-      members.replaceChildren(...answer.members.map(memberCard));
-    } catch (error) {
-      if (signal.aborted) return;
-      members.replaceChildren(el("p", { class: "error" }, error.message));
-      if (error.status === 401) return;
-    }
-    timer = setTimeout(load, PAUSE);
-  }
+  const load = poll(members, {
+    read: (signal) => ask("top", { depth: Number(depth.value), by_bytes: order.value === "bytes" }, signal),
+    draw: (answer) => members.replaceChildren(...answer.members.map(memberCard)),
+    fail: (error) => members.replaceChildren(el("p", { class: "error" }, error.message)),
+  });
   for (const choice of [order, depth]) choice.addEventListener("change", load);
-  load();
-  return stop;
 }
 
 function memberCard(member) {

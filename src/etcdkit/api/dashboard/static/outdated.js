@@ -1,0 +1,41 @@
+// Marks the page while it is outdated: what it shows is grey, and a banner says since when, and where to go on.
+
+import { command, quote } from "./advice.js";
+import { session } from "./api.js";
+import { el } from "./dom.js";
+import { overview } from "./state.js";
+import { showTime } from "./text.js";
+
+// `age` is that of age.js.
+export function markOutdated(age) {
+  const banner = document.getElementById("outdated");
+  document.body.dataset.age = !age ? "current" : age.isSilent ? "silent" : "leaderless";
+  banner.hidden = !age;
+  if (!age) return;
+  const known = age.at ? `This is what the page knew at ${showTime(age.at)}.` : "";
+  const text = age.isSilent ? `${known} ${age.reason}` : `${age.reason} Its keys may lack the newest changes.`;
+  banner.replaceChildren(
+    el("p", {}, el("strong", {}, "Outdated."), ` ${text} The page keeps trying.`),
+    session.has_login ? otherMembers() : "",
+  );
+}
+
+// `etcdctl dashboard` needs no such links: it goes on with another member by itself.
+function otherMembers() {
+  const others = (overview()?.members ?? [])
+    .filter((member) => member.name !== session.server)
+    .map((member) => ({ ...member, url: member.client_urls.find((url) => /^https?:\/\//.test(url)) }))
+    .filter((member) => member.url);
+  if (!others.length) return "";
+  // Upstream has no dashboard. Its metrics name no release.
+  const links = others
+    .filter((member) => member.release || !("puts" in member.numbers))
+    .map((member) => [" ", el("a", { href: `${member.url.replace(/\/$/, "")}/dashboard/` }, member.name)]);
+  const endpoints = quote(`--endpoints=${others.map((member) => member.url).join(",")}`);
+  return el(
+    "ol",
+    { class: "steps" },
+    links.length > 0 && el("li", {}, "Open the dashboard of another member:", links),
+    el("li", {}, "From another machine, run this with your credentials:", command(`etcdctl ${endpoints} dashboard`)),
+  );
+}
