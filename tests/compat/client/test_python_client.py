@@ -383,7 +383,7 @@ def test_the_page_about_the_client_runs_as_it_stands(
     names: dict[str, Any] = {}
     with ExitStack() as clients:  # the page makes more than one
         for block in blocks:
-            exec(compile(block, "docs/develop/python.md", "exec"), names)
+            exec(compile(block, "docs/develop/python.md", "exec", dont_inherit=True), names)
             clients.callback(names["client"].close)
     assert (tmp_path / "backup.db").stat().st_size > 0
 
