@@ -87,8 +87,9 @@ if TYPE_CHECKING:
     from etcdkit.client.aio.cluster import AsyncCluster as AsyncCluster
     from etcdkit.client.aio.election import AsyncElection as AsyncElection
     from etcdkit.client.aio.election import AsyncLeadership as AsyncLeadership
+    from etcdkit.client.aio.job_queue import AsyncFailedJob as AsyncFailedJob
+    from etcdkit.client.aio.job_queue import AsyncJobQueue as AsyncJobQueue
     from etcdkit.client.aio.jobs import AsyncJob as AsyncJob
-    from etcdkit.client.aio.jobs import AsyncJobQueue as AsyncJobQueue
     from etcdkit.client.aio.keys import AsyncKeyHistory as AsyncKeyHistory
     from etcdkit.client.aio.lease import AsyncLease as AsyncLease
     from etcdkit.client.aio.lock import AsyncLock as AsyncLock
@@ -96,6 +97,7 @@ if TYPE_CHECKING:
     from etcdkit.client.aio.mirror import AsyncMirror as AsyncMirror
     from etcdkit.client.aio.registration import AsyncRegistration as AsyncRegistration
     from etcdkit.client.aio.runtime import AsyncFlag as AsyncFlag
+    from etcdkit.client.aio.schedule import AsyncSchedule as AsyncSchedule
     from etcdkit.client.aio.semaphore import AsyncSemaphore as AsyncSemaphore
     from etcdkit.client.aio.semaphore import AsyncSlot as AsyncSlot
     from etcdkit.client.aio.settings import AsyncSettings as AsyncSettings
@@ -131,8 +133,9 @@ if TYPE_CHECKING:
     from etcdkit.client.sync.cluster import Cluster as Cluster
     from etcdkit.client.sync.election import Election as Election
     from etcdkit.client.sync.election import Leadership as Leadership
+    from etcdkit.client.sync.job_queue import FailedJob as FailedJob
+    from etcdkit.client.sync.job_queue import JobQueue as JobQueue
     from etcdkit.client.sync.jobs import Job as Job
-    from etcdkit.client.sync.jobs import JobQueue as JobQueue
     from etcdkit.client.sync.keys import KeyHistory as KeyHistory
     from etcdkit.client.sync.lease import Lease as Lease
     from etcdkit.client.sync.lock import Lock as Lock
@@ -140,6 +143,7 @@ if TYPE_CHECKING:
     from etcdkit.client.sync.mirror import Mirror as Mirror
     from etcdkit.client.sync.registration import Registration as Registration
     from etcdkit.client.sync.runtime import Flag as Flag
+    from etcdkit.client.sync.schedule import Schedule as Schedule
     from etcdkit.client.sync.semaphore import Semaphore as Semaphore
     from etcdkit.client.sync.semaphore import Slot as Slot
     from etcdkit.client.sync.settings import Settings as Settings
@@ -179,7 +183,8 @@ _NAMES = {
     "client.aio.client": "AsyncClient",
     "client.aio.cluster": "AsyncCluster",
     "client.aio.election": "AsyncElection AsyncLeadership",
-    "client.aio.jobs": "AsyncJob AsyncJobQueue",
+    "client.aio.job_queue": "AsyncFailedJob AsyncJobQueue",
+    "client.aio.jobs": "AsyncJob",
     "client.aio.keys": "AsyncKeyHistory",
     "client.aio.lease": "AsyncLease",
     "client.aio.lock": "AsyncLock",
@@ -187,6 +192,7 @@ _NAMES = {
     "client.aio.mirror": "AsyncMirror",
     "client.aio.registration": "AsyncRegistration",
     "client.aio.runtime": "AsyncFlag",
+    "client.aio.schedule": "AsyncSchedule",
     "client.aio.semaphore": "AsyncSemaphore AsyncSlot",
     "client.aio.settings": "AsyncSettings",
     "client.aio.stm": "AsyncStm",
@@ -200,7 +206,8 @@ _NAMES = {
     "client.sync.client": "Client",
     "client.sync.cluster": "Cluster",
     "client.sync.election": "Election Leadership",
-    "client.sync.jobs": "Job JobQueue",
+    "client.sync.job_queue": "FailedJob JobQueue",
+    "client.sync.jobs": "Job",
     "client.sync.keys": "KeyHistory",
     "client.sync.lease": "Lease",
     "client.sync.lock": "Lock",
@@ -208,6 +215,7 @@ _NAMES = {
     "client.sync.mirror": "Mirror",
     "client.sync.registration": "Registration",
     "client.sync.runtime": "Flag",
+    "client.sync.schedule": "Schedule",
     "client.sync.semaphore": "Semaphore Slot",
     "client.sync.settings": "Settings",
     "client.sync.stm": "Stm",

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import signal
 import socket
 import subprocess
@@ -115,6 +116,17 @@ def test_the_tests_of_the_page_pass_and_leave_the_cluster_of_the_shell_alone(app
 
     assert application.process.wait(PATIENCE_SECONDS) == 0 and application.logged("3 passed")
     assert client.put("last", "") == revision + 1
+
+
+def test_the_tests_of_the_scheduler_pass(application, tmp_path):
+    example = shutil.copytree(REPOSITORY / "examples/scheduler", tmp_path / "scheduler")
+    service = (example / "service.py").read_text()
+    assert len(service.splitlines()) < 50
+    (example / "service.py").write_text(service.replace("Client()", f"Client(timeout={PATIENCE_SECONDS})"))
+
+    application.start("pytest -p no:cacheprovider scheduler")
+
+    assert application.process.wait(PATIENCE_SECONDS) == 0 and application.logged("3 passed")
 
 
 def test_fastapi(application, member, client, listener):

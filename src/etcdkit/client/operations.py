@@ -217,6 +217,19 @@ class Delete:
         return answer.response_delete_range.deleted
 
 
+class Built:
+    """A request of a recipe, whose keys have their namespace. It has no result."""
+
+    def __init__(self, request: build.Operation) -> None:
+        self._request = request
+
+    def build(self, space: Space) -> build.Operation:
+        return self._request
+
+    def read(self, answer: rpc.ResponseOp, space: Space) -> None:
+        return None
+
+
 def put(key: Text, value: Text, *, lease: HasId | int = 0) -> Operation:
     """Write a key. Its result is None; the revision is that of the transaction.
 

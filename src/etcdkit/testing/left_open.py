@@ -1,4 +1,4 @@
-"""Ends the registrations that a test leaves open: each would write its key again in the next test."""
+"""Ends the registrations and schedules that a test leaves open: each would write again in the next test."""
 
 from __future__ import annotations
 
@@ -15,7 +15,11 @@ of_wider_fixtures: WeakSet[Any] = WeakSet()
 
 def list_open() -> set[Any]:
     """Import nothing: this also runs in projects that do not use etcd."""
-    modules = [sys.modules.get(f"etcdkit.client.{half}.registration") for half in ("sync", "aio")]
+    modules = [
+        sys.modules.get(f"etcdkit.client.{half}.{name}")
+        for half in ("sync", "aio")
+        for name in ("registration", "schedule")
+    ]
     tables = [getattr(module, "OPEN", None) for module in modules]
     return {reference() for table in tables if table for reference in table.valuerefs()} - {None}
 

@@ -570,7 +570,7 @@ async def test_jobs_are_taken_in_order_while_others_are_held(client):
     held = [queue.take() for _ in range(18)]  # more than a taker reads at first
     assert [(await enter(job)).text for job in held] == [str(number) for number in range(18)]
     assert await take(queue) == "18" and await done(queue.count()) == 19
-    await leave(held.pop(3), ValueError())
+    await leave(held.pop(3), KeyboardInterrupt())
     assert [await take(queue), await take(queue)] == ["3", "19"]
     with pytest.raises(TimeoutError, match="no free job"):
         await take(queue, timeout=0.01)

@@ -56,8 +56,8 @@ KILL, PAUSE, CUT = range(3)
 # It includes an election, or a restart. The short campaign must also pass on a machine that is busy.
 GO_ON_SECONDS: Final = 15 if IS_LONG else 120
 SECURED: Final = {"tls": True, "root_password": "secret", "flags": ["--bcrypt-cost=10"]}
-# Put, grant, claim, removal and revocation are 5. Each claim that comes too late adds 3.
-ENTRIES_PER_JOB_MAX: Final = 12
+# Put, claim and removal are 3. Each claim that comes too late adds 3.
+ENTRIES_PER_JOB_MAX: Final = 10
 
 
 def connect(half, served, endpoints=(), **settings):
@@ -200,7 +200,7 @@ class Clients:
             self.jobs.add(job)
 
     async def consume(self, client):
-        async with block(client.queue("queue", ttl=TTL).take(timeout=1)) as job:
+        async with block(client.queue("queue", ttl=TTL, attempts=1_000).take(timeout=1)) as job:
             await done(job.lost.wait_for(0.3))
             await done(job.finish(put(f"finished/{job.text}", "")))
 
@@ -524,7 +524,7 @@ def test_the_cost_of_a_job_does_not_grow_with_the_workers(program, workers):
         assert [idle[0] - before[0], idle[1] - before[1]] == [workers, workers], "one login each, and nothing else"
         for number in range(jobs):
             judge.queue("jobs").put(str(number))
-            wait_until(lambda: not judge.count("jobs/") and not judge.rpc.lease.leases().leases, "the job is done")
+            wait_until(lambda: not judge.count("jobs/jobs/"), "the job is done")
         logins, entries = (after - earlier for after, earlier in zip(cost(), idle, strict=True))
         for _ in threads:
             judge.queue("jobs").put("end")
@@ -558,7 +558,7 @@ def check_updates(client, clients, mirror):
 
 
 def check_jobs(client, clients):
-    queue = client.queue("queue", ttl=60)
+    queue = client.queue("queue", ttl=60, attempts=1_000)
     while queue.count():
         with suppress(EtcdError, TimeoutError), queue.take(timeout=1) as job:
             job.finish(put(f"finished/{job.text}", ""))

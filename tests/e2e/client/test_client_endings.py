@@ -91,6 +91,13 @@ async def job(client):
     await within(queue.take(), lambda job: job.finish())
 
 
+async def bad_job(client):
+    queue = client.queue("queue", ttl=TTL, attempts=1)
+    await done(queue.put("job"))
+    with suppress(ZeroDivisionError):
+        await within(queue.take(), lambda job: 1 / 0)
+
+
 async def follow(client):
     leaders = client.election("busy").follow()
     if isinstance(client, Client):
@@ -118,6 +125,8 @@ OPERATIONS = {
     "follow": follow,
     "register": lambda client: within(client.register("held/service", "a", ttl=TTL), lambda it: it.update("b")),
     "job": job,
+    "bad job": bad_job,
+    "schedule": lambda client: within(client.queue("queue").schedule("yearly", "job", every=3e7)),
     "watch": lambda client: within(client.watch(prefix="busy/", since=1), lambda it: it.read(PATIENCE_SECONDS)),
     "mirror": lambda client: within(client.mirror("busy/"), lambda it: it.wait(it.revision)),
     "operate": operate,

@@ -10,7 +10,6 @@ always, writes only if they were certainly not sent.
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -26,7 +25,7 @@ from etcdkit.client.aio.auth import AsyncAuth
 from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.election import AsyncElection
 from etcdkit.client.aio.expiring import AsyncOwnLease
-from etcdkit.client.aio.jobs import LED_QUEUES_MAX, AsyncJobQueue
+from etcdkit.client.aio.job_queue import AsyncJobQueue
 from etcdkit.client.aio.keys import AsyncKeyHistory, read_parts
 from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.lifecycle import AsyncLifecycle
@@ -50,6 +49,7 @@ from etcdkit.client.keys.folders import FolderReader
 from etcdkit.client.models import Model
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import Default, Options, make_options
+from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
@@ -132,7 +132,7 @@ class AsyncClient:
         # sync: self._connections = Connections(options, self._lifecycle)
         self._login = self._connections.login = AsyncSharedLogin(self._connections, options.timeout)
         self._spare = _Spare(options, self._login, self._lifecycle)
-        self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
+        self._backlogs: Backlogs = {}
         self.cluster = AsyncCluster(self)
         self.maintenance = AsyncMaintenance(self)
         self.auth = AsyncAuth(self)
@@ -581,7 +581,7 @@ class AsyncClient:
         """
         return AsyncRegistration(self, key, value, ttl)
 
-    def queue(self, name: Text, *, ttl: Ttl = 10) -> AsyncJobQueue:
+    def queue(self, name: Text, *, ttl: Ttl = 10, attempts: int = 10, keep_ids: Duration = 600) -> AsyncJobQueue:
         """Return a queue of jobs. The job of a taker that has died is given back after `ttl` seconds.
 
         ```python
@@ -590,8 +590,11 @@ class AsyncClient:
         async with queue.take() as job:
             print(job.text)
         ```
+
+        Its workers move a job to `queue.failed()` after so many `attempts`, and keep the id of a finished job in use
+        for `keep_ids`.
         """
-        return AsyncJobQueue(self, name, to_ttl(ttl))
+        return AsyncJobQueue(self, name, ttl, attempts, keep_ids)
 
     def mirror(self, prefix: Text, *, on_change: Callable[[list[Event]], object] | None = None) -> AsyncMirror:
         """Return a mapping of all keys that begin with `prefix`, which a watch keeps current in its block.
@@ -693,5 +696,5 @@ class _Spare(AsyncClient):
         # end
         # sync: self._connections = Connections(options, self._lifecycle)
         self._login = self._connections.login = login
-        self._led_queues = deque()
+        self._backlogs = {}
         self._spare = self

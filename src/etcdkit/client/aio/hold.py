@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from contextlib import closing
+from functools import partial
 from time import monotonic
 from typing import Final
 
@@ -132,7 +133,9 @@ class AsyncHold(ABC):
             if self.lost.is_set():
                 raise LeaseLost
             self._key, self._revision, self._written_at = key, revision, revision
-            self._guarding = self._keeper.background(self._guard, f"hold {key!r}")
+            self._guarding = self._keeper.background(
+                partial(self._guard, monotonic() + WATCH_AFTER_SECONDS), f"hold {key!r}", WATCH_AFTER_SECONDS
+            )
             self._guarding.start()
         # async only
         except EtcdError:
@@ -159,15 +162,18 @@ class AsyncHold(ABC):
             if self._guarding is not None:
                 await self._guarding.stop(self._close_watch)
         finally:
-            await self._lease.__aexit__()
+            await self._end_lease()
+
+    async def _end_lease(self) -> None:
+        await self._lease.__aexit__()
 
     def _close_watch(self) -> None:
         if self._watcher is not None:
             self._watcher.close()
 
-    async def _guard(self, stopping: AsyncFlag) -> None:
+    async def _guard(self, watch_at: float, stopping: AsyncFlag) -> None:
         """Set `lost` when the key is deleted."""
-        pause = WATCH_AFTER_SECONDS
+        pause = max(watch_at - monotonic(), 0.0)
         try:
             while not await stopping.wait_for(pause) and not self.lost.is_set():
                 pause = RETRY_SECONDS

@@ -35,11 +35,13 @@ class AsyncKeeper(Generic[AnyClient]):
         # At the interpreter's exit, the spare cannot import what its first connection needs.
         return self.spare if self.lifecycle.is_closed_since(self.closings) and not sys.is_finalizing() else self._client
 
-    def background(self, work: Callable[[AsyncFlag], AsyncOutcome[object]], name: str) -> AsyncBackground:
-        """Return background work that runs in `block`."""
+    def background(
+        self, work: Callable[[AsyncFlag], AsyncOutcome[object]], name: str, idle_seconds: float = 0.0
+    ) -> AsyncBackground:
+        """Return background work that runs in `block`. `idle_seconds` is as in `AsyncBackground`."""
 
         async def run(stopping: AsyncFlag) -> None:
             async with self.block:
                 await resolve(work(stopping))
 
-        return AsyncBackground(run, name)
+        return AsyncBackground(run, name, idle_seconds)

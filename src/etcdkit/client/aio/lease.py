@@ -44,6 +44,8 @@ class AsyncLease:
     further block has a new lease, with a new `id` and a new `lost`.
     """
 
+    _starts_late = False  # its background work begins only with the first renewal
+
     def __init__(self, client: AsyncStore | AsyncRpcClient, ttl: Ttl, *, is_revoked: bool = True) -> None:
         self._client = client
         self._keeper = AsyncKeeper(client)
@@ -67,15 +69,12 @@ class AsyncLease:
             )
         try:
             self._keeper = AsyncKeeper(self._client)
-            began_at = monotonic()
-            request = rpc.LeaseGrantRequest(TTL=self.ttl)
-            granted = await self._client.call(GRANT, request, timeout=self._grant_timeout)
+            number, ttl, expires_at = await self._obtain()
             if self.id:
                 self.lost = AsyncFlag()
-            self.id, self.ttl = granted.ID, granted.TTL
-            # Counted from before the request: the cluster must not end it earlier than we think.
-            self.lost.expires_at = began_at + granted.TTL
-            self._renewing = self._keeper.background(self._renew, f"lease {self.id:x}")
+            self.id, self.ttl, self.lost.expires_at = number, ttl, expires_at
+            idle_seconds = self._seconds_until_renewal(self.lost) if self._starts_late else 0.0
+            self._renewing = self._keeper.background(self._renew, f"lease {self.id:x}", idle_seconds)
             self._renewing.start()
         except BaseException:
             if self._renewing is None:
@@ -84,6 +83,15 @@ class AsyncLease:
                 await self.__aexit__()
             raise
         return self
+
+    async def _obtain(self) -> tuple[int, int, float]:
+        """Return the id of a lease, its TTL, and when it expires."""
+        began_at = monotonic()  # before the request: the cluster must not end it earlier than we think
+        granted = await self._client.call(GRANT, rpc.LeaseGrantRequest(TTL=self.ttl), timeout=self._grant_timeout)
+        return granted.ID, granted.TTL, began_at + granted.TTL
+
+    def _seconds_until_renewal(self, lost: AsyncFlag) -> float:
+        return lost.expires_at - self.ttl + self.ttl / KEEP_ALIVES_PER_TTL - monotonic()
 
     async def __aexit__(self, *exc_info: object) -> None:
         renewing, self._renewing = self._renewing, None
@@ -144,7 +152,7 @@ class AsyncLease:
         number, lost = self.id, self.lost  # the next block has others
         client = borrow_rpc(self._keeper.client)
         renewal = client.lease.renewal(number)
-        pause = self.ttl / KEEP_ALIVES_PER_TTL
+        pause = self._seconds_until_renewal(lost)
         try:
             while not await stopping.wait_for(max(min(pause, lost.expires_at - monotonic()), 0.0)):
                 began_at = monotonic()

@@ -169,11 +169,21 @@ class AsyncHome:
 
 
 class AsyncBackground:
-    """Work that goes on beside the caller's until `stop`. It gets a flag that says when it must end."""
+    """Work that goes on beside the caller's until `stop`. It gets a flag that says when it must end.
 
-    def __init__(self, work: Callable[[AsyncFlag], Awaitable[None]], name: str) -> None:
+    `idle_seconds`: the work has nothing to do for so long. If it is stopped sooner, it costs no task.
+    """
+
+    def __init__(self, work: Callable[[AsyncFlag], Awaitable[None]], name: str, idle_seconds: float = 0.0) -> None:
         self.home = AsyncHome()
         self._stopping = AsyncFlag()
+        self._task: asyncio.Task[None] | asyncio.TimerHandle
+        if idle_seconds > 0:
+            self._task = asyncio.get_running_loop().call_later(idle_seconds, self._begin, work, name)
+        else:
+            self._begin(work, name)
+
+    def _begin(self, work: Callable[[AsyncFlag], Awaitable[None]], name: str) -> None:
         self._task = asyncio.create_task(self._run(work), name=name)
 
     def start(self) -> None:
@@ -189,7 +199,7 @@ class AsyncBackground:
     async def stop(self, wake: Callable[[], None] | None = None, seconds: float | None = None) -> None:
         """End the work, and wait for that. `wake` is called after the flag is set: it ends what the work waits for."""
         self.cancel(wake)
-        if self.home.is_here and not self.is_caller:
+        if isinstance(self._task, asyncio.Task) and self.home.is_here and not self.is_caller:
             await asyncio.wait({self._task}, timeout=seconds)
 
     def cancel(self, wake: Callable[[], None] | None = None) -> None:
@@ -200,7 +210,7 @@ class AsyncBackground:
         if wake is not None:
             self.home.call(wake)
         if not self.is_caller:
-            self.home.call(self._task.cancel)
+            self.home.call(lambda: self._task.cancel())  # the timer may be replaced before this runs
 
 
 def _find_loop() -> asyncio.AbstractEventLoop | None:

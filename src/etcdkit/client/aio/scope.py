@@ -27,7 +27,7 @@ class AsyncScope:
         self._home = hash(current_home())
         self._client = client
         self._lifecycle = client._lifecycle
-        self._led_queues = client._led_queues
+        self._backlogs = client._backlogs
         self.options = client.options
         self.space = client.space
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import deque
 from typing import Any, Protocol
 
 from google.protobuf.message import Message
@@ -10,6 +9,7 @@ from google.protobuf.message import Message
 from etcdkit.client.aio.lifecycle import AsyncLifecycle
 from etcdkit.client.durations import Duration
 from etcdkit.client.options import Options
+from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.client.rpc.method import Answer, Method
@@ -21,7 +21,7 @@ class AsyncStore(Protocol):
     options: Options
     space: Space
     _lifecycle: AsyncLifecycle
-    _led_queues: deque[bytes]
+    _backlogs: Backlogs
 
     @property
     def rpc(self) -> AsyncRpcClient: ...

@@ -5,12 +5,16 @@ from __future__ import annotations
 from typing import TypeVar
 
 from etcdkit.base.display.reprs import describe
+from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.durations import Duration
 from etcdkit.client.operations import Condition, Operation, TxnResult
+from etcdkit.client.queues.format import JOBS, JobPut
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT
-from etcdkit.client.rpc.request import is_read_only, txn_request
+from etcdkit.client.rpc.request import Operation as Request
+from etcdkit.client.rpc.request import is_read_only, range_request, txn_request
+from etcdkit.client.space import Space
 
 Part = TypeVar("Part", Condition, Operation)
 
@@ -20,6 +24,22 @@ def _checked(parts: tuple[Part, ...], advice: str, *, are_conditions: bool = Fal
         if not hasattr(part, "build") or isinstance(part, Condition) != are_conditions:
             raise TypeError(f"{advice}, not {type(part).__name__}")
     return parts
+
+
+def _build(operations: tuple[Operation, ...], space: Space, revision: int) -> list[Request]:
+    return [
+        operation.build_at(revision, position) if isinstance(operation, JobPut) else operation.build(space)
+        for position, operation in enumerate(operations)
+    ]
+
+
+async def read_revision(client: AsyncStore, jobs: list[JobPut], timeout: Duration | None) -> int:
+    """Return the revision for the keys of new jobs; 0 if none needs one."""
+    for job in jobs:
+        if not job.delay_seconds:
+            request = range_request(job.prefix + JOBS, count_only=True)
+            return (await client.call(method.KV_RANGE, request, timeout=timeout)).header.revision
+    return 0
 
 
 class AsyncTxn:
@@ -86,13 +106,16 @@ class AsyncTxn:
         """
         space = self._client.space
         then, otherwise = self._then, self._otherwise  # another thread or task may add more meanwhile
+        conditions, jobs = self._conditions, [each for each in then + otherwise if isinstance(each, JobPut)]
+        client = AsyncScope(self._client) if jobs else self._client
+        revision = await read_revision(client, jobs, timeout)
         request = txn_request(
-            [condition.build(space) for condition in self._conditions],
-            [operation.build(space) for operation in then],
-            [operation.build(space) for operation in otherwise],
+            [condition.build(space) for condition in conditions],
+            _build(then, space, revision),
+            _build(otherwise, space, revision),
         )
         target = method.KV_TXN_READ if is_read_only(request) else method.KV_TXN
-        answer = await self._client.call(target, request, timeout=timeout)
+        answer = await client.call(target, request, timeout=timeout)
         operations = then if answer.succeeded else otherwise
         results = [
             operation.read(response, space) for operation, response in zip(operations, answer.responses, strict=True)

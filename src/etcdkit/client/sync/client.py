@@ -11,7 +11,6 @@ always, writes only if they were certainly not sent.
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -29,6 +28,7 @@ from etcdkit.client.keys.folders import FolderReader
 from etcdkit.client.models import Model
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import Default, Options, make_options
+from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
@@ -37,7 +37,7 @@ from etcdkit.client.sync.auth import Auth
 from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.election import Election
 from etcdkit.client.sync.expiring import OwnLease
-from etcdkit.client.sync.jobs import LED_QUEUES_MAX, JobQueue
+from etcdkit.client.sync.job_queue import JobQueue
 from etcdkit.client.sync.keys import KeyHistory, read_parts
 from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.lifecycle import Lifecycle
@@ -130,7 +130,7 @@ class Client:
         self._connections = Connections(options, self._lifecycle)
         self._login = self._connections.login = SharedLogin(self._connections, options.timeout)
         self._spare = _Spare(options, self._login, self._lifecycle)
-        self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
+        self._backlogs: Backlogs = {}
         self.cluster = Cluster(self)
         self.maintenance = Maintenance(self)
         self.auth = Auth(self)
@@ -561,7 +561,7 @@ class Client:
         """
         return Registration(self, key, value, ttl)
 
-    def queue(self, name: Text, *, ttl: Ttl = 10) -> JobQueue:
+    def queue(self, name: Text, *, ttl: Ttl = 10, attempts: int = 10, keep_ids: Duration = 600) -> JobQueue:
         """Return a queue of jobs. The job of a taker that has died is given back after `ttl` seconds.
 
         ```python
@@ -570,8 +570,11 @@ class Client:
         with queue.take() as job:
             print(job.text)
         ```
+
+        Its workers move a job to `queue.failed()` after so many `attempts`, and keep the id of a finished job in use
+        for `keep_ids`.
         """
-        return JobQueue(self, name, to_ttl(ttl))
+        return JobQueue(self, name, ttl, attempts, keep_ids)
 
     def mirror(self, prefix: Text, *, on_change: Callable[[list[Event]], object] | None = None) -> Mirror:
         """Return a mapping of all keys that begin with `prefix`, which a watch keeps current in its block.
@@ -667,5 +670,5 @@ class _Spare(Client):
         self._lifecycle = Lifecycle()
         self._connections = Connections(options, self._lifecycle)
         self._login = self._connections.login = login
-        self._led_queues = deque()
+        self._backlogs = {}
         self._spare = self

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from contextlib import closing
+from functools import partial
 from time import monotonic
 from typing import Final
 
@@ -133,7 +134,9 @@ class Hold(ABC):
             if self.lost.is_set():
                 raise LeaseLost
             self._key, self._revision, self._written_at = key, revision, revision
-            self._guarding = self._keeper.background(self._guard, f"hold {key!r}")
+            self._guarding = self._keeper.background(
+                partial(self._guard, monotonic() + WATCH_AFTER_SECONDS), f"hold {key!r}", WATCH_AFTER_SECONDS
+            )
             self._guarding.start()
         except BaseException:
             self._give_up()
@@ -153,15 +156,18 @@ class Hold(ABC):
             if self._guarding is not None:
                 self._guarding.stop(self._close_watch)
         finally:
-            self._lease.__exit__()
+            self._end_lease()
+
+    def _end_lease(self) -> None:
+        self._lease.__exit__()
 
     def _close_watch(self) -> None:
         if self._watcher is not None:
             self._watcher.close()
 
-    def _guard(self, stopping: Flag) -> None:
+    def _guard(self, watch_at: float, stopping: Flag) -> None:
         """Set `lost` when the key is deleted."""
-        pause = WATCH_AFTER_SECONDS
+        pause = max(watch_at - monotonic(), 0.0)
         try:
             while not stopping.wait_for(pause) and not self.lost.is_set():
                 pause = RETRY_SECONDS

@@ -36,11 +36,11 @@ class Keeper(Generic[AnyClient]):
         # At the interpreter's exit, the spare cannot import what its first connection needs.
         return self.spare if self.lifecycle.is_closed_since(self.closings) and not sys.is_finalizing() else self._client
 
-    def background(self, work: Callable[[Flag], Outcome[object]], name: str) -> Background:
-        """Return background work that runs in `block`."""
+    def background(self, work: Callable[[Flag], Outcome[object]], name: str, idle_seconds: float = 0.0) -> Background:
+        """Return background work that runs in `block`. `idle_seconds` is as in `Background`."""
 
         def run(stopping: Flag) -> None:
             with self.block:
                 resolve(work(stopping))
 
-        return Background(run, name)
+        return Background(run, name, idle_seconds)

@@ -45,6 +45,8 @@ class Lease:
     further block has a new lease, with a new `id` and a new `lost`.
     """
 
+    _starts_late = False  # its background work begins only with the first renewal
+
     def __init__(self, client: Store | RpcClient, ttl: Ttl, *, is_revoked: bool = True) -> None:
         self._client = client
         self._keeper = Keeper(client)
@@ -68,15 +70,12 @@ class Lease:
             )
         try:
             self._keeper = Keeper(self._client)
-            began_at = monotonic()
-            request = rpc.LeaseGrantRequest(TTL=self.ttl)
-            granted = self._client.call(GRANT, request, timeout=self._grant_timeout)
+            number, ttl, expires_at = self._obtain()
             if self.id:
                 self.lost = Flag()
-            self.id, self.ttl = granted.ID, granted.TTL
-            # Counted from before the request: the cluster must not end it earlier than we think.
-            self.lost.expires_at = began_at + granted.TTL
-            self._renewing = self._keeper.background(self._renew, f"lease {self.id:x}")
+            self.id, self.ttl, self.lost.expires_at = number, ttl, expires_at
+            idle_seconds = self._seconds_until_renewal(self.lost) if self._starts_late else 0.0
+            self._renewing = self._keeper.background(self._renew, f"lease {self.id:x}", idle_seconds)
             self._renewing.start()
         except BaseException:
             if self._renewing is None:
@@ -85,6 +84,15 @@ class Lease:
                 self.__exit__()
             raise
         return self
+
+    def _obtain(self) -> tuple[int, int, float]:
+        """Return the id of a lease, its TTL, and when it expires."""
+        began_at = monotonic()  # before the request: the cluster must not end it earlier than we think
+        granted = self._client.call(GRANT, rpc.LeaseGrantRequest(TTL=self.ttl), timeout=self._grant_timeout)
+        return granted.ID, granted.TTL, began_at + granted.TTL
+
+    def _seconds_until_renewal(self, lost: Flag) -> float:
+        return lost.expires_at - self.ttl + self.ttl / KEEP_ALIVES_PER_TTL - monotonic()
 
     def __exit__(self, *exc_info: object) -> None:
         renewing, self._renewing = self._renewing, None
@@ -143,7 +151,7 @@ class Lease:
         number, lost = self.id, self.lost  # the next block has others
         client = borrow_rpc(self._keeper.client)
         renewal = client.lease.renewal(number)
-        pause = self.ttl / KEEP_ALIVES_PER_TTL
+        pause = self._seconds_until_renewal(lost)
         try:
             while not stopping.wait_for(max(min(pause, lost.expires_at - monotonic()), 0.0)):
                 began_at = monotonic()

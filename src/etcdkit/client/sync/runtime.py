@@ -113,7 +113,8 @@ class Home:
 class Background:
     """Work that goes on in a thread until `stop`. It gets a flag that says when it must end."""
 
-    def __init__(self, work: Callable[[Flag], None], name: str) -> None:
+    def __init__(self, work: Callable[[Flag], None], name: str, idle_seconds: float = 0.0) -> None:
+        """A thread starts at once, even if the work has nothing to do for `idle_seconds`."""
         self.home = Home()
         self._stopping = Flag()
         self._thread = threading.Thread(target=in_this_process(partial(work, self._stopping)), name=name, daemon=True)

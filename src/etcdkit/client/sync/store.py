@@ -3,13 +3,13 @@
 
 from __future__ import annotations
 
-from collections import deque
 from typing import Any, Protocol
 
 from google.protobuf.message import Message
 
 from etcdkit.client.durations import Duration
 from etcdkit.client.options import Options
+from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.client.rpc.watch import Watcher
@@ -22,7 +22,7 @@ class Store(Protocol):
     options: Options
     space: Space
     _lifecycle: Lifecycle
-    _led_queues: deque[bytes]
+    _backlogs: Backlogs
 
     @property
     def rpc(self) -> RpcClient: ...

@@ -1,0 +1,113 @@
+"""Claims a job with a lease that the next take uses again, so that a job costs two log entries: claim and removal.
+
+A claim may be sent twice, and its second copy may arrive at any later time. It must not take a job for a lease that
+lives on:
+  * The claim of a single job is harmless once the job has left its key. After any other end, the lease is revoked.
+  * A chain claims the first of several jobs that is still free. It counts up the key `NAME/workers/<lease>`, and runs
+    only at the count that it expects.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from time import monotonic
+from typing import NamedTuple
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.aio.hold import attempt_seconds
+from etcdkit.client.aio.lease import STOP_SECONDS, AsyncLease
+from etcdkit.client.aio.store import AsyncStore, borrow_rpc
+from etcdkit.client.aio.waiting import AsyncWait
+from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
+from etcdkit.client.queues.backlog import Backlog, SpareLease
+from etcdkit.client.queues.format import TAKEN, WORKERS, name_of
+from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
+from etcdkit.client.writes import IDEMPOTENT_TXN
+from etcdkit.pb import rpc_pb2 as rpc
+
+
+class Claim(NamedTuple):
+    revision: int
+    job: rpc.RangeResponse  # its first key, and the count of its keys: the job, and one for each attempt
+
+
+class AsyncWorkerLease(AsyncLease):
+    """Takes over the lease of an earlier job, if there is one."""
+
+    _starts_late = True
+
+    def __init__(self, client: AsyncStore, ttl: int, backlog: Backlog) -> None:
+        super().__init__(client, ttl)
+        self._backlog = backlog
+        self.token = backlog.token
+        self.chains = 0
+
+    async def _obtain(self) -> tuple[int, int, float]:
+        with suppress(IndexError, EtcdError):
+            spare = self._backlog.spare_leases.pop()
+            self.chains, began_at = spare.chains, monotonic()
+            if spare.expires_at - began_at > spare.ttl - spare.ttl / KEEP_ALIVES_PER_TTL:
+                return spare.id, spare.ttl, spare.expires_at
+            if spare.expires_at > began_at:
+                seconds = min(attempt_seconds(spare.ttl), self._grant_timeout or spare.ttl)
+                await borrow_rpc(self._client).lease.keep_alive_once(spare.id, timeout=seconds)
+                return spare.id, spare.ttl, began_at + spare.ttl
+        self.chains = 0
+        return await super()._obtain()
+
+    async def pass_on(self) -> None:
+        """End its block, and leave the lease to the next take."""
+        renewing, self._renewing = self._renewing, None
+        if renewing is not None:
+            self._in_block.release()
+            await renewing.stop(self.lost.set, STOP_SECONDS)
+            if not renewing.home.is_forked:
+                self._backlog.spare_leases.append(SpareLease(self.id, self.ttl, self.lost.expires_at, self.chains))
+
+
+async def claim_job(wait: AsyncWait, prefix: bytes, keys: list[bytes], lease: AsyncWorkerLease) -> Claim | None:
+    """Claim the first of the jobs that is still free."""
+    chain: list[rpc.TxnRequest] = []
+    for key in reversed(keys):
+        claim = prefix + TAKEN + name_of(key)
+        is_free = compare("version", key, ">", 0), compare("version", claim, "=", 0)
+        writes = put_request(claim, lease.token, lease=lease.id), put_request(attempt_key(key, lease.id))
+        chain = [txn_request(is_free, [*writes, _job_request(key)], chain)]
+    request = chain[0]
+    if len(keys) > 1:
+        counter = b"%s%s%x" % (prefix, WORKERS, lease.id)
+        request = txn_request(
+            [compare("version", counter, "=", lease.chains)], [put_request(counter, lease=lease.id), request]
+        )
+    answer = await wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+    revision = answer.header.revision
+    if len(keys) > 1:
+        lease.chains += 1
+        if answer.succeeded:
+            answer = rpc.TxnResponse.FromString(answer.responses[-1].response_txn)
+            while answer.responses and not answer.succeeded:
+                answer = rpc.TxnResponse.FromString(answer.responses[-1].response_txn)
+            if not answer.succeeded:
+                return None
+    if answer.succeeded:
+        return Claim(revision, answer.responses[-1].response_range)
+    return await _find_claim(wait, prefix, keys, lease.id)
+
+
+def attempt_key(job: bytes, lease: int) -> bytes:
+    return b"%s/%x" % (job, lease)
+
+
+async def _find_claim(wait: AsyncWait, prefix: bytes, keys: list[bytes], lease: int) -> Claim | None:
+    """Return what an earlier copy of the request has claimed."""
+    _, (claims,) = await wait.read(range_request(prefix + TAKEN, prefix=True))
+    own = {name_of(kv.key): kv.create_revision for kv in claims.kvs if kv.lease == lease}
+    for key in keys:
+        if name_of(key) in own:
+            _, (job,) = await wait.read(_job_request(key))
+            return Claim(own[name_of(key)], job) if job.kvs and job.kvs[0].key == key else None
+    return None
+
+
+def _job_request(key: bytes) -> rpc.RangeRequest:
+    return range_request(key, prefix=True, limit=1)

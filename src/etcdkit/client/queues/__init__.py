@@ -1,0 +1,1 @@
+"""The stored format of queues, and the rules of their takes and schedules. Callers send the requests."""

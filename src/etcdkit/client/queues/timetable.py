@@ -1,0 +1,95 @@
+"""The due times of a schedule, in microseconds since 1970."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from datetime import UTC, datetime, tzinfo
+from typing import Final, Protocol
+
+from etcdkit.client.durations import Duration, to_seconds
+from etcdkit.client.queues.format import MICROSECONDS
+
+EVERY_SECONDS_MIN: Final = 0.001
+EVERY_SECONDS_MAX: Final = 100 * 365 * 86_400
+# No cron expression has a longer gap: 29 February falls on each day of the week within 40 years.
+CRON_GAP_SECONDS_MAX: Final = 41 * 366 * 86_400
+
+
+class Timetable(Protocol):
+    text: str  # equal for equal timetables
+
+    def after(self, time: int) -> int:
+        """Return the first due time after that one."""
+
+    def latest(self, time: int) -> int:
+        """Return the last due time that is not after that one."""
+
+
+class Interval:
+    def __init__(self, seconds: float) -> None:
+        if not EVERY_SECONDS_MIN <= seconds <= EVERY_SECONDS_MAX:
+            raise ValueError(f"every must be between {EVERY_SECONDS_MIN} seconds and 100 years, not {seconds} seconds")
+        self._period = round(seconds * MICROSECONDS)
+        self.text = f"every {self._period} us"
+
+    def after(self, time: int) -> int:
+        return self.latest(time) + self._period
+
+    def latest(self, time: int) -> int:
+        return time - time % self._period
+
+
+class Cron:
+    """As in Debian's cron, a fixed time that a change of daylight saving time skips or repeats is due once."""
+
+    def __init__(self, expression: str, zone: tzinfo) -> None:
+        try:
+            from cronsim import CronSim, CronSimError
+        except ModuleNotFoundError:
+            raise ModuleNotFoundError("cron= needs the package cronsim: install etcdkit with its extra cron") from None
+        self._times = CronSim
+        self._expression = " ".join(expression.split())
+        self._zone = zone
+        self.text = f"{self._expression} in {zone}"
+        try:
+            next(CronSim(self._expression, datetime.now(zone)))
+        except (CronSimError, StopIteration) as error:
+            raise ValueError(f"invalid cron expression {expression!r}: {str(error) or 'it is never due'}") from None
+
+    def after(self, time: int) -> int:
+        return self._after_second(time // MICROSECONDS) * MICROSECONDS
+
+    def latest(self, time: int) -> int:
+        """It is derived from `after`, so that the two agree when the offset of the zone changes."""
+        now, span = time // MICROSECONDS, 1
+        while self._after_second(now - span) > now and span < CRON_GAP_SECONDS_MAX:
+            span *= 2
+        seconds = range(now - span, now)
+        return (seconds.start + bisect_right(seconds, now, key=self._after_second)) * MICROSECONDS
+
+    def _after_second(self, second: int) -> int:
+        # In the second pass of a repeated hour, cronsim begins with times of the first pass.
+        times = self._times(self._expression, datetime.fromtimestamp(second, self._zone))
+        return next(due for time in times if (due := int(time.timestamp())) > second)
+
+
+def make_timetable(every: Duration | None, cron: str | None, timezone: str | tzinfo | None) -> Timetable:
+    """Check the arguments of `queue.schedule`."""
+    if (every is None) == (cron is None):
+        raise ValueError("give either every or cron")
+    if every is not None:
+        if timezone is not None:
+            raise ValueError("timezone belongs to cron: every counts plain seconds")
+        return Interval(to_seconds(every, "every"))
+    if not isinstance(cron, str):
+        raise TypeError(f"cron must be text, not {type(cron).__name__}")
+    if isinstance(timezone, str):
+        from zoneinfo import ZoneInfo, ZoneInfoNotFoundError  # late: it is slow to import
+
+        try:
+            timezone = ZoneInfo(timezone)
+        except (ZoneInfoNotFoundError, ValueError, OSError):
+            raise ValueError(f"unknown timezone {timezone!r}: use a name such as 'Europe/Berlin'") from None
+    if not (timezone is None or isinstance(timezone, tzinfo)):
+        raise TypeError(f"timezone must be a name or a tzinfo, not {type(timezone).__name__}")
+    return Cron(cron, timezone or UTC)

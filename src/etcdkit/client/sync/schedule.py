@@ -1,0 +1,144 @@
+# Generated from client/aio/schedule.py by tools/generate_sync_client.py. Do not edit.
+"""Adds a job to a queue at each due time, while its block runs. `queues/schedule.py` has the rules."""
+
+from __future__ import annotations
+
+import threading
+from contextlib import suppress
+from functools import partial
+from time import monotonic
+from typing import Final
+from weakref import WeakValueDictionary
+
+from etcdkit.base.display.reprs import describe
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.watch import Output
+from etcdkit.client.log import logger
+from etcdkit.client.queues.format import SCHEDULES, Header, JobPut, now_microseconds
+from etcdkit.client.queues.schedule import SKEW, Cursor, Planner, decode_cursor, encode_cursor
+from etcdkit.client.queues.timetable import Timetable
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
+from etcdkit.client.rpc.watch import Watcher
+from etcdkit.client.sync.keeper import Keeper
+from etcdkit.client.sync.lease import RETRY_SECONDS
+from etcdkit.client.sync.runtime import Background, Flag
+from etcdkit.client.sync.scope import Scope
+from etcdkit.client.sync.store import Store
+from etcdkit.client.writes import IDEMPOTENT_TXN
+from etcdkit.pb import rpc_pb2 as rpc
+
+# A holder looks at its clock and at the cursor at least so often: the clock may have been set.
+LOOK_SECONDS: Final = 10.0
+# Those in a block, by their identities. The pytest fixtures end what a test leaves open.
+OPEN: WeakValueDictionary[int, Schedule] = WeakValueDictionary()
+
+
+class Schedule:
+    """Any number of processes may hold it. Each due time becomes one job, whose `due` is that time.
+
+    ```python
+    with client.queue("jobs").schedule("report", "send the report", every=3600):
+        print("a job is added at each full hour")
+    ```
+
+    If no holder runs or reaches the cluster, the times that were missed become one job afterwards.
+    """
+
+    def __init__(self, client: Store, prefix: bytes, name: bytes, value: bytes, timetable: Timetable) -> None:
+        self._client = client
+        self._prefix = prefix
+        self._key = prefix + SCHEDULES + name
+        self._value = value
+        self._timetable = timetable
+        self._in_block = threading.Lock()  # never waited for
+        self._running: Background | None = None
+        self._watcher: Watcher | None = None
+
+    def __repr__(self) -> str:
+        return describe(self, key=self._key, timetable=self._timetable.text)
+
+    def __enter__(self) -> Schedule:
+        if not self._in_block.acquire(blocking=False):
+            raise RuntimeError("the schedule is in a block already: enter it only once at a time")
+        try:
+            keeper, scope, planner = Keeper(self._client), Scope(self._client), Planner(self._timetable)
+            while True:
+                found, cursor = self._read(scope)
+                cursor = planner.begin(cursor, now_microseconds())
+                if cursor is None or self._write(scope, found, cursor):
+                    break
+            self._running = keeper.background(partial(self._run, keeper, planner), f"schedule {self._key!r}")
+            self._running.start()
+            OPEN[id(self)] = self
+        except BaseException:
+            self._end()
+            raise
+        return self
+
+    def __exit__(self, *exc_info: object) -> None:
+        if self._running is not None:
+            self._end()
+
+    def _end(self) -> None:
+        running, self._running = self._running, None
+        try:
+            if running is not None:
+                running.stop(self._close_watch)
+        finally:
+            self._in_block.release()
+            OPEN.pop(id(self), None)
+
+    def _abandon(self) -> None:
+        """Add no more jobs. This needs no event loop and no member."""
+        if self._running is not None:
+            self._running.cancel(self._close_watch)
+
+    def _close_watch(self) -> None:
+        if self._watcher is not None:
+            self._watcher.close()
+
+    def _run(self, keeper: Keeper[Store], planner: Planner, stopping: Flag) -> None:
+        while not stopping.is_set():
+            try:
+                self._step(keeper.client, planner, stopping)
+            except (EtcdError, ValueError) as error:
+                if not stopping.is_set():
+                    logger().warning("%r adds no jobs, trying again: %s", self._key, error)
+                stopping.wait_for(RETRY_SECONDS)
+
+    def _step(self, client: Store, planner: Planner, stopping: Flag) -> None:
+        found, cursor = self._read(client)
+        now = now_microseconds()
+        step = planner.step(cursor, now, monotonic())
+        if step.cursor is None:
+            self._wait_change(client, found.header, min(step.seconds, LOOK_SECONDS), stopping)
+        elif not stopping.is_set() and self._write(client, found, step.cursor, step.due):
+            planner.note_written(step.cursor)
+            if cursor is not None and step.due is not None and now < cursor.clock - SKEW:
+                logger().warning("%r was ahead of this clock, and goes on from the present time", self._key)
+
+    def _read(self, client: Store) -> tuple[rpc.RangeResponse, Cursor | None]:
+        found = client.call(method.KV_RANGE, range_request(self._key))
+        return found, decode_cursor(self._key, found.kvs[0].value) if found.kvs else None
+
+    def _write(self, client: Store, found: rpc.RangeResponse, cursor: Cursor, due: int | None = None) -> bool:
+        """Write the cursor, and the job of a due time, unless the cursor has changed since `found`."""
+        writes: list[rpc.PutRequest | rpc.TxnRequest] = [put_request(self._key, encode_cursor(cursor))]
+        if due is not None:
+            writes.append(JobPut(self._prefix, self._value, Header(due=due)).build_at(found.header.revision))
+        is_unchanged = compare("mod", self._key, "=", found.kvs[0].mod_revision if found.kvs else 0)
+        return (client.call(IDEMPOTENT_TXN, txn_request([is_unchanged], writes))).succeeded
+
+    def _wait_change(self, client: Store, after: rpc.ResponseHeader, seconds: float, stopping: Flag) -> None:
+        until = monotonic() + seconds
+        watcher = self._watcher = client.open_watch(watch_request(self._key, start_revision=after.revision + 1))
+        watcher.supervise(after)
+        try:
+            with suppress(TimeoutError):
+                while not stopping.is_set() and monotonic() < until:
+                    update = watcher.next_update(max(until - monotonic(), 0.0))
+                    if update.error is not None or update.kind is Output.ENDED or update.response.events:
+                        return
+        finally:
+            watcher.close()
