@@ -29,8 +29,10 @@ from benchmarks.member import (
     choose_contenders,
 )
 from benchmarks.process import BenchError, end_all
+from benchmarks.queues import QueueJobs
 from benchmarks.runner import Run, run_all
 from benchmarks.scenario import FLEET_CLIENTS, Scenario, Workbench
+from tests.support.machine import find_postgresql
 
 ROUNDS_DEFAULT: Final = 5
 SERVERS: Final = {"ours": Contender.OURS, "etcd": Contender.ETCD}
@@ -86,6 +88,9 @@ def main(arguments: list[str]) -> int:
 
 
 def leave_out_impossible(bench: Workbench, scenarios: list[Scenario]) -> list[Scenario]:
+    if find_postgresql() is None:
+        print("the queue is left out: it needs PostgreSQL", file=sys.stderr)
+        scenarios = [one for one in scenarios if not isinstance(one, QueueJobs)]
     if not can_build_go_clients():
         print("the everyday load and the disk writes are left out: they need Go", file=sys.stderr)
         return [one for one in scenarios if not isinstance(one, Everyday | DiskWrites)]

@@ -21,6 +21,7 @@ from benchmarks.growth import GROWTH
 from benchmarks.large import LargeStore
 from benchmarks.pauses import LoopPauses
 from benchmarks.python_clients import PythonCalls
+from benchmarks.queues import QueueJobs
 from benchmarks.real import LargeValues, LeaderMemory, Paced, WatchDelay
 from benchmarks.requests import DistinctPuts, H2loadReads, H2loadWrites, Shape, WritesOnH2
 from benchmarks.scenario import Row, Scenario
@@ -293,6 +294,7 @@ SCENARIOS: Final[tuple[Scenario, ...]] = (
     *WATCHES,
     *V2,
     *PYTHON_CLIENTS,
+    QueueJobs(),
     MEMORY_AFTER_PUTS,
     MANY_KEYS,
     *EVERYDAY,
