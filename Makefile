@@ -72,7 +72,7 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 ### More tests; CI runs the first after `make check` and `make test`
 
 # These tests wait for timers half of the time, so two cores can serve more of them.
-test-rest: test-programs ## the slow rest (tests/slow.txt), and what `make test` skipped; ARGS=--full adds long variants
+test-rest: test-programs ## the tests marked slow, and what `make test` skipped; ARGS=--full adds long variants
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --numprocesses=6 --part=rest --no-loadscope-reorder $(ARGS)
 
 test-programs: dev    ## set up what test-rest needs: upstream etcd 3.5, 3.6 and 3.7, earlier releases, other clients

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
+
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.watch import Watcher
@@ -13,6 +15,8 @@ from tests.clients.api_server import COMPACT_KEY, Compactor, Conflict, Page, Sto
 from tests.support.compat.both import run_on_both
 from tests.support.harness import EtcdProcess
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow(order=4)
 
 
 def told(pair: KeyValue | None) -> str:

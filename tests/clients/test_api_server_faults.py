@@ -5,12 +5,16 @@ from __future__ import annotations
 import threading
 from pathlib import Path
 
+import pytest
+
 from etcdkit.client.rpc.client import RpcClient
 from tests.clients.api_server import Storage
 from tests.clients.controllers import LAST, OBJECTS, Controller, Lister, Reflector, Rival, Worker, wait_steps
 from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
+
+pytestmark = pytest.mark.slow(order=4)
 
 MEMBERS = 3
 STEPS_BETWEEN_FAULTS = 25

@@ -13,6 +13,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_directory
 
+pytestmark = pytest.mark.slow(order=4)
+
 DB = "member/snap/db"
 COMMANDS = [
     f"snapshot status data/{DB}",

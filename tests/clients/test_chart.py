@@ -26,6 +26,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 MANIFESTS = REPOSITORY / "contrib/kubernetes"
 PROGRAMS = Path(sys.executable).parent
 PATH = f"{PROGRAMS}:{os.defpath}"

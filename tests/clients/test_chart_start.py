@@ -16,6 +16,8 @@ from tests.support.harness import free_port, start_etcd
 from tests.support.hosts.helm import CHART
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=4)
+
 ETCD = PROGRAMS / "etcd"
 
 

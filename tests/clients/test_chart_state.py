@@ -19,6 +19,8 @@ from tests.support.hosts.helm import CHART, render
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
+pytestmark = pytest.mark.slow(order=4)
+
 PATH = f"{Path(sys.executable).parent}:{os.defpath}"
 ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 

@@ -26,6 +26,8 @@ from tests.support.machine import NAMESPACE, as_a_user
 from tests.support.patience import INSTALL_SECONDS, PATIENCE_SECONDS
 from tests.support.reference import REPOSITORY
 
+pytestmark = pytest.mark.slow(order=4)
+
 CONTAINERFILE: Final = REPOSITORY / "contrib/Containerfile"
 SOURCE, PROGRAMS, STATE, LINKS = "/source", "/opt/etcdkit", "/var/lib/etcdkit", "/usr/local/bin"
 LIBRARY: Final = "/usr/local/lib"  # has the standard library

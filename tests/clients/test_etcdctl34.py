@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.clients.running import run_program
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.machine import UNPACKED, need
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow(order=4)
 
 
 def find_etcdctl() -> Path | None:

@@ -19,6 +19,8 @@ import pytest
 
 from tests.support.reference import REPOSITORY
 
+pytestmark = pytest.mark.slow(order=4)
+
 SOURCES = REPOSITORY / "contrib/container"
 UPSTREAM, STATE = "/var/lib/etcd", "/var/lib/etcdkit"
 DEFAULT = f"{STATE}/data"

@@ -18,7 +18,7 @@ from tests.support.manual.console import type_commands
 from tests.support.manual.page_blocks import read_blocks
 from tests.support.reference import REPOSITORY
 
-pytestmark = pytest.mark.needs("git")
+pytestmark = [pytest.mark.slow(order=4), pytest.mark.needs("git")]
 
 COMMIT = """
 git init -q

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.clients.running import node_with, run_program_on_both
+
+pytestmark = pytest.mark.slow(order=4)
 
 
 def test_etcd3_of_npm(tmp_path: Path) -> None:

@@ -9,6 +9,8 @@ import pytest
 from tests.support.environments import python_environment
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=4)
+
 TESTS = """
 def test_without_etcd():
     pass

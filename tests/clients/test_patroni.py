@@ -16,6 +16,8 @@ from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
+pytestmark = pytest.mark.slow(order=4)
+
 LEADS, FOLLOWS = ("leader", "running"), ("replica", "streaming")
 
 
@@ -72,6 +74,7 @@ def check_replicated(leader: PatroniNode, replica: PatroniNode, text: str) -> No
     wait_until(has_it, "the replica has it")
 
 
+@pytest.mark.full(cases=["etcd"])
 @pytest.mark.parametrize("api", ["etcd3", "etcd"])
 def test_patroni_switches_and_fails_over(
     tmp_path: Path, folder: Path, programs: Programs, nodes: list[PatroniNode], api: str

@@ -6,6 +6,7 @@ import threading
 from functools import partial
 from pathlib import Path
 
+import pytest
 import yaml
 
 from etcdkit.base.errors import EtcdError
@@ -17,6 +18,8 @@ from tests.support.machine import find_program, need
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.patient_client import patient_client
+
+pytestmark = pytest.mark.slow(order=4)
 
 # They say that the machine is slow, which one full of tests may be.
 OF_SPEED = {f"Etcdkit{name}" for name in ("CallsSlow", "PeersSlow", "HeartbeatsLate", "DiskSyncSlow", "DiskCommitSlow")}

@@ -5,11 +5,15 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from tests.clients.running import PROGRAMS, run_program, run_program_on_both
 from tests.support.compat.both import run_on_both
 from tests.support.environments import python_with_client
 from tests.support.harness import EtcdProcess, clean_environment
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=4)
 
 
 def test_etcd3(tmp_path: Path) -> None:

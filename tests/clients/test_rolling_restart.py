@@ -19,6 +19,8 @@ from tests.support.machine import build_go_program
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=4)
+
 ROUNDS = int(os.environ.get("ETCDKIT_RESTART_ROUNDS", "1"))
 PASSWORD = "secret"
 LEASE_SECONDS = 10

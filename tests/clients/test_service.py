@@ -15,6 +15,8 @@ from tests.support.machine import NAMESPACE, as_a_user
 from tests.support.ours import ours_binary
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 # Where the unit expects the program, and its state: here they are elsewhere.
 PROGRAM, STATE = "/opt/etcdkit/bin/etcd", "/var/lib/etcd"
 

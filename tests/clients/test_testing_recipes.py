@@ -16,6 +16,8 @@ from tests.support.environments import uv_folder
 from tests.support.manual.page_blocks import read_blocks, shell_blocks
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 PAGE = "docs/develop/testing.md"
 URL = "git+https://example.org/etcdkit.git"
 PROJECT = """

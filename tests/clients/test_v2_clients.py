@@ -12,6 +12,8 @@ from tests.support.environments import python_environment
 from tests.support.machine import need
 from tests.support.ours import ours_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 FLAGS = ("--enable-v2",)
 
 

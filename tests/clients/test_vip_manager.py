@@ -19,6 +19,8 @@ from tests.support.machine import find_program, need
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=4)
+
 ADDRESS = "192.168.10.50"
 LEADER_KEY = "/service/demo/leader"
 

@@ -25,6 +25,8 @@ from tests.support.manual.page_blocks import read_blocks
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import REPOSITORY
 
+pytestmark = pytest.mark.slow(order=4)
+
 REQUIREMENTS = ("celery==5.7.0", "fastapi==0.170.9", "flask==3.1.3", "gunicorn==27.0.1", "httpx==0.28.1")
 tls_server = factories.etcd_server(tls=True, scope="module")
 member = factories.etcd_env("tls_server")

@@ -23,6 +23,8 @@ from tests.support.machine import need_binding
 from tests.support.patience import INSTALL_SECONDS
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 FOLDER: Final = os.environ.get("ETCDKIT_WHEELS", "")
 WHEELS: Final = sorted((REPOSITORY / FOLDER).glob("*-cp3*.whl")) if FOLDER else [None]
 

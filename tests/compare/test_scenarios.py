@@ -14,6 +14,8 @@ from tests.compare.verdict import NEVER
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def play(name, folder):
     trial = Trial(ours_binary("etcd").parent, folder, folder / "trial", PATIENCE_SECONDS)

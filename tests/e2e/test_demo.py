@@ -17,6 +17,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import remove_member
 from tests.support.reference import REPOSITORY
 
+pytestmark = pytest.mark.slow
+
 
 class Demo:
     def __init__(self, process, output, folder):

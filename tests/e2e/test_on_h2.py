@@ -10,7 +10,10 @@ from etcdkit.transport.http2.server import IMPLEMENTATION
 from tests.support.patience import INSTALL_SECONDS
 from tests.support.reference import REPOSITORY
 
-pytestmark = pytest.mark.skipif(IMPLEMENTATION == "h2", reason="all tests run on h2 already")
+pytestmark = [
+    pytest.mark.slow(order=2),
+    pytest.mark.skipif(IMPLEMENTATION == "h2", reason="all tests run on h2 already"),
+]
 
 # It fails unless the members of that run use the implementation that was asked for.
 PROOF = "tests/e2e/test_http2_choice.py::test_members_of_the_tests_follow_the_variable"

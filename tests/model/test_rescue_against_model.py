@@ -34,6 +34,8 @@ from tests.support.faults.member_history import (
     read_v2,
 )
 
+pytestmark = pytest.mark.slow
+
 SEEDS = int(os.environ.get("ETCDKIT_RESCUE_SEEDS", "10"))
 # 213: a suspect ends the replay after the imported file, so the damaged store gives more.
 FAILED_SEEDS = {213}

@@ -8,6 +8,7 @@ from collections.abc import Callable, Generator
 from pathlib import Path
 from typing import Any, cast
 
+import pytest
 from google.protobuf.message import Message
 from hypothesis import settings
 from hypothesis import strategies as st
@@ -35,6 +36,8 @@ from etcdkit.storage.schema.buckets import KEY
 from tests.model import requests
 from tests.model.mirror import Mirror
 from tests.support.storage.store_on_disk import apply_txn, index_of, record_changes
+
+pytestmark = pytest.mark.slow(order=4)
 
 Outcome = Message | EtcdError
 

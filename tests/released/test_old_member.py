@@ -18,6 +18,8 @@ from tests.support.patient_client import patient_client
 from tests.support.server.members import files_of
 from tests.support.server.running_server import make_config
 
+pytestmark = pytest.mark.slow(order=4)
+
 
 def test_offline_commands_and_an_old_member_with_a_wal_dir_exclude_each_other(tmp_path):
     data = tmp_path / "default.etcd"

@@ -14,6 +14,8 @@ from tests.support.faults.repairs import count_repairs
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 # A kind without details has the same file in each release.
 RECORDS = [(release, kind) for release, details in DETAILS.items() for kind in details or CALLS]
 

@@ -20,6 +20,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.server.members import utl
 from tools.releases import PREVIOUS
 
+pytestmark = pytest.mark.slow(order=2)
+
 STORED = {
     "etcdpy-0.1.0": ("stopped.etcd", "killed.etcd", "snapshot.db"),
     "etcdkit-0.1.0": ("stopped.etcd", "killed.etcd", "snapshot.db", "full", "incremental", "copied.etcd"),

@@ -10,6 +10,8 @@ from etcdkit.embed.auto_join.survey import NoData
 from tests.sim import auto_join_scripts as scripts
 from tests.sim.scripted import ScriptedRun
 
+pytestmark = pytest.mark.slow(order=4)
+
 # Some bugs need one variant of their script, which about a third of the seeds choose.
 SEEDS_MAX = 50
 collect_tickets = Newcomer._collect_tickets

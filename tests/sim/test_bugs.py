@@ -11,6 +11,8 @@ from tests.sim.bugs import BUGS
 from tests.sim.scripted import ScriptedRun
 from tests.support.reference import REPOSITORY
 
+pytestmark = pytest.mark.slow(order=1)
+
 
 @pytest.fixture(scope="module")
 def hunter():

@@ -9,6 +9,8 @@ from sim.settings import MemberFlags
 from sim.workloads.requests import OK, AlarmCall, LeaseGrant, LeaseRevoke, Renew
 from tests.sim.scripted import ScriptedRun, script
 
+pytestmark = pytest.mark.slow(order=5)
+
 TTL = 12
 SHORT_INTERVAL_SECONDS = 10.0
 NOT_PERSISTED = MemberFlags(

@@ -14,6 +14,8 @@ from sim.workloads.requests import OK, LeaseGrant, Range, Renew, V2Call
 from sim.world import process
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
 
+pytestmark = pytest.mark.slow
+
 # Far below the election timeout of 1 s.
 AT_ONCE_SECONDS = 0.3
 

@@ -19,6 +19,8 @@ from tests.sim.planting import Bug, Patch
 from tests.sim.scripted import ScriptedRun, script
 from tests.sim.test_torn_changes import add_voter, catch_up_and_tear
 
+pytestmark = pytest.mark.slow
+
 
 @script()
 def slow_leader_does_not_know_a_new_member_yet(run):

@@ -13,6 +13,8 @@ from sim.runs.initial_root import run_initial_root
 from sim.trace import Trace
 from sim.world.clock import Schedule
 
+pytestmark = pytest.mark.slow(order=4)
+
 # Far more than any of the bugs needs.
 SEEDS_MAX = 150
 is_new = InitialRoot._is_new

@@ -2,12 +2,16 @@
 
 from dataclasses import replace
 
+import pytest
+
 from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.server.snapshot import log_compaction, log_spill
 from etcdkit.storage.spill_file import SpillFile
 from sim.__main__ import describe_failure
 from sim.runs.cluster import Run, run_seed
 from sim.world.wal import VirtualSnapshotter
+
+pytestmark = pytest.mark.slow(order=5)
 
 SEEDS_MIN = 4
 SEEDS_MAX = 100

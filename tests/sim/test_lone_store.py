@@ -12,6 +12,8 @@ from sim.workloads.lone_writes import Shape
 from sim.world.clock import Schedule
 from tests.sim.scripted import CALM
 
+pytestmark = pytest.mark.slow
+
 SEEDS_MAX = 100
 
 

@@ -4,10 +4,14 @@ import subprocess
 import sys
 import tomllib
 
+import pytest
+
 from tests.support.reference import REPOSITORY
 from tools.mutation.__main__ import HARMLESS, find_all_mutants
 from tools.mutation.guards import find_mutants, shuffle
 from tools.mutation.record import Tally, load, save
+
+pytestmark = pytest.mark.slow
 
 SOURCE = """
 def admit(age, calls):

@@ -13,6 +13,8 @@ from sim.__main__ import describe_failure
 from sim.runner import run_seeds
 from sim.runs.cluster import run_seed
 
+pytestmark = pytest.mark.medium(order=1)
+
 SEEDS = 60
 DIGEST_SEEDS = (1, 2, 3, 5, 8)
 PRINT_DIGESTS = f"""
@@ -22,6 +24,7 @@ print([run_seed(seed).digest for seed in {DIGEST_SEEDS}])
 
 
 # Half a minute on two idle processors; on busy ones it may take longer, and nothing in it waits.
+@pytest.mark.slow(order=4)
 @pytest.mark.timeout(1200)
 def test_no_seed_finds_a_fault() -> None:
     failures: list[str] = []
@@ -44,6 +47,7 @@ def test_a_few_further_seeds_find_no_fault(seed):
     assert not outcome.fault, describe_failure(outcome)
 
 
+@pytest.mark.slow(order=5)
 def test_a_seed_is_the_same_run_in_every_process() -> None:
     printed = []
     for hash_seed in ("1", "2"):
@@ -58,5 +62,6 @@ def test_a_seed_is_the_same_run_in_every_process() -> None:
     assert printed[0] == printed[1] == f"{[run_seed(seed).digest for seed in DIGEST_SEEDS]}\n"
 
 
+@pytest.mark.slow
 def test_seeds_differ() -> None:
     assert run_seed(1).digest != run_seed(2).digest

@@ -8,6 +8,8 @@ from sim.workloads.requests import OK, LeaseGrant, Renew
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
 from tests.sim.test_failover import seconds_until_ok
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def play(scenario, members=3, check_quorum=True):
     scenario = script(members=members, pre_vote=True, check_quorum=check_quorum)(scenario)

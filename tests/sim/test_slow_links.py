@@ -6,6 +6,8 @@ from sim.workloads import client
 from sim.workloads.requests import LeaseGrant, Range, Renew
 from tests.sim.test_slow_disks import play, terms
 
+pytestmark = pytest.mark.slow(order=5)
+
 ROUND_TRIPS = [0.05, 0.35, 0.6, 0.9, 1.5]
 TTL = 8
 

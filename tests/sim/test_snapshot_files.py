@@ -5,6 +5,8 @@ import pytest
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
 from tests.sim.test_slow_disks import set_sync_seconds, terms, write_for
 
+pytestmark = pytest.mark.slow
+
 SNAPSHOT_COUNT = 12
 
 

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from etcdkit.server.membership import cluster_version
 from etcdkit.state.members.versions import parse_version
 from sim.runs.cluster import Run, run_seed
 from sim.settings import CRASH, VERSIONS_DIGIT
 from tests.sim.scripted import CALM
+
+pytestmark = pytest.mark.slow(order=4)
 
 
 def test_a_cluster_goes_through_several_versions():

@@ -30,6 +30,8 @@ from tests.support.machine import build_go_program, go_etcd, released_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 
+pytestmark = [pytest.mark.slow(order=1), pytest.mark.full]
+
 MINUTES = float(os.environ.get("ETCDKIT_SOAK_MINUTES") or 3)
 HAS_THE_MACHINE = "ETCDKIT_SOAK_MINUTES" in os.environ
 FORM = os.environ.get("ETCDKIT_SOAK_FORM") or "ours"

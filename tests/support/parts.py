@@ -1,17 +1,20 @@
-"""A pytest plugin that selects tests by slow.txt: `--part` is `unit`, `quick` (`make test`) or `rest`.
+"""A pytest plugin that selects tests by their markers: `--part` is `unit`, `quick` (`make test`) or `rest`.
 
 Rules
-  * The rest is the section [test-rest]. Every other test is quick, so a new test runs in `make test`.
-  * `unit` also leaves out the section [test]. It keeps a listed file that the command line names.
-  * Without `--full`, the rest leaves out the section [full], and runs every third case of the tests in [sample].
+  * The rest is the tests marked `slow`. Every other test is quick, so a new test runs in `make test`.
+  * `unit` also leaves out those marked `medium`. It keeps all tests of a file that the command line names.
+  * Without `--full`, the rest leaves out those marked `full`, and runs every third case of those marked `sample`.
   * The rest also takes the tests that the last quick run skipped, because more programs are set up for it.
-  * Listed files start first, in the order of slow.txt, so that no long file is left for the end.
+  * A marker with `cases` holds only for the cases with these IDs.
+  * Files with a marker start first, the lowest `order` before the others, so that no long file is left for the end.
   * Without `--part`, pytest runs what it is given.
 """
 
 from __future__ import annotations
 
-from collections import Counter
+import re
+import sys
+from collections import Counter, defaultdict
 from pathlib import Path
 
 import pytest
@@ -19,23 +22,13 @@ import pytest
 SKIPPED = "etcdkit/skipped"  # key in pytest's cache
 FILES_SHOWN = 30
 SAMPLE_STEP = 3
+DEFAULT_ORDER = 100
+WHOLE_FILE_IS_SLOW = re.compile(r"^pytestmark = \[?\s*pytest\.mark\.slow(\(order=\d+\))?[,\n]", re.MULTILINE)
 
 
 def add_option(parser: pytest.Parser) -> None:
-    parser.addoption("--part", choices=("unit", "quick", "rest"), help="only a part of the tests: see tests/slow.txt")
+    parser.addoption("--part", choices=("unit", "quick", "rest"), help="only a part of the tests: see tests/README.md")
     parser.addoption("--full", action="store_true", help="with --part=rest: also what only the release gate runs")
-
-
-def read_slow(root: Path) -> dict[str, list[str]]:
-    """Return the entries of each section."""
-    sections: dict[str, list[str]] = {}
-    for line in (root / "tests" / "slow.txt").read_text().splitlines():
-        entry = line.partition("#")[0].strip()
-        if entry.startswith("["):
-            entries = sections.setdefault(entry.strip("[]"), [])
-        elif entry:
-            entries.append(entry)
-    return sections
 
 
 def covers(entry: str, test: str) -> bool:
@@ -43,53 +36,72 @@ def covers(entry: str, test: str) -> bool:
     return test.startswith(entry) and (test == entry or test.startswith(("/", "::", "["), len(entry)))
 
 
+def is_marked(item: pytest.Item, name: str) -> bool:
+    return any(
+        "cases" not in mark.kwargs or item.callspec.id in mark.kwargs["cases"] for mark in item.iter_markers(name)
+    )
+
+
+def file_of(test: str) -> str:
+    return test.partition("::")[0]
+
+
 class Part:
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
         self._part = config.getoption("part")
         self._is_rest = self._part == "rest"
-        slow = read_slow(config.rootpath)
-        # The rest runs these, and the other parts leave them out.
-        self._listed = slow["test-rest"]
-        if self._part == "unit":
-            self._listed = [entry for entry in self._listed + slow["test"] if entry not in config.args]
-        if self._is_rest:
-            self._listed += config.cache.get(SKIPPED, [])
-        self._files = [entry.partition("::")[0] for entry in (self._listed if self._is_rest else slow["test"])]
-        is_short = self._is_rest and not config.getoption("full")
-        self._full_only, self._sampled = (slow[name] if is_short else [] for name in ("full", "sample"))
+        self._is_short = self._is_rest and not config.getoption("full")
+        self._skipped_before = config.cache.get(SKIPPED, []) if self._is_rest else []
         self._skipped = []
         self._seconds = Counter()  # by file
 
     def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
-        """Do not import files that have no test of this part."""
+        """Do not import files that have no test of this part: each process would pay for it."""
+        if not collection_path.match("test_*.py"):
+            return None
+        text = collection_path.read_text(encoding="utf-8")
+        if not self._is_rest:
+            return True if WHOLE_FILE_IS_SLOW.search(text) else None
         path = collection_path.relative_to(self._config.rootpath).as_posix()
-        if self._is_rest:
-            return None if any(covers(file, path) or covers(path, file) for file in self._files) else True
-        return True if path in self._listed else None
+        was_skipped = any(covers(file_of(entry), path) for entry in self._skipped_before)
+        return None if was_skipped or "mark.slow" in text else True
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         chosen, others, cases = [], [], Counter()
         for item in items:
-            is_listed = any(covers(entry, item.nodeid) for entry in self._listed)
             function = item.nodeid.partition("[")[0]
-            left_out = self._full_only + (self._sampled if cases[function] % SAMPLE_STEP else [])
+            is_chosen = self._is_in_part(item) and not self._is_left_to_the_gate(item, cases[function])
             cases[function] += 1
-            is_left_out = any(covers(entry, item.nodeid) for entry in left_out)
-            (chosen if is_listed == self._is_rest and not is_left_out else others).append(item)
+            (chosen if is_chosen else others).append(item)
         self._config.hook.pytest_deselected(items=others)
-        items[:] = sorted(chosen, key=self._place_of_file)
+        orders = self._order_files(items)
+        items[:] = sorted(chosen, key=lambda item: orders[item.path])
 
-    def _place_of_file(self, item: pytest.Item) -> int:
-        return next((place for place, file in enumerate(self._files) if covers(file, item.nodeid)), len(self._files))
+    def _is_in_part(self, item: pytest.Item) -> bool:
+        if self._is_rest:
+            return is_marked(item, "slow") or any(covers(entry, item.nodeid) for entry in self._skipped_before)
+        if self._part == "quick":
+            return not is_marked(item, "slow")
+        return file_of(item.nodeid) in self._config.args or not (is_marked(item, "slow") or is_marked(item, "medium"))
+
+    def _is_left_to_the_gate(self, item: pytest.Item, case: int) -> bool:
+        return self._is_short and (is_marked(item, "full") or (is_marked(item, "sample") and case % SAMPLE_STEP != 0))
+
+    def _order_files(self, items: list[pytest.Item]) -> dict[Path, int]:
+        orders = defaultdict(lambda: sys.maxsize)
+        for item in items:
+            for mark in item.iter_markers("slow" if self._is_rest else "medium"):
+                orders[item.path] = min(orders[item.path], mark.kwargs.get("order", DEFAULT_ORDER))
+        return orders
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.skipped:
             self._skipped.append(report.nodeid)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        self._seconds[report.nodeid.partition("::")[0]] += report.duration
+        self._seconds[file_of(report.nodeid)] += report.duration
         if report.skipped:
             self._skipped.append(report.nodeid)
 

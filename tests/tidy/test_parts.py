@@ -6,36 +6,42 @@ import os
 import re
 import subprocess
 import sys
-from itertools import chain
 from pathlib import Path
 
-from tests.support.parts import covers, read_slow
+import pytest
+
 from tools.compiled import REPOSITORY
 from tools.gate import STEPS
 
+pytestmark = pytest.mark.slow
+
 FILES = {
-    "pytest.ini": "[pytest]\naddopts = --import-mode=importlib",
-    "tests/slow.txt": """
-[test]
-tests/test_b.py
-[test-rest]
-# long
-tests/z
-tests/test_a.py::test_slow # one
-[full]
-tests/z/test_z.py::test_long
-[sample]
-tests/test_a.py
+    "pytest.ini": "[pytest]\naddopts = --import-mode=importlib\nmarkers =\n medium\n slow\n full\n sample",
+    "tests/z/test_z.py": """
+import os, pytest
+assert "HAS_GO" in os.environ, "the quick part imports a file that has no test for it"
+pytestmark = pytest.mark.slow(order=1)
+def test_z(): pass
+@pytest.mark.full
+def test_long(): pass
 """,
-    "tests/z/test_z.py": "def test_z(): pass\ndef test_long(): pass",
-    "tests/test_b.py": "def test_b(): pass",
+    "tests/test_b.py": "import pytest\npytestmark = pytest.mark.medium\ndef test_b(): pass",
     "tests/test_a.py": """
 import os, pytest
+@pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.parametrize("case", [1, 2, 3, 4])
 def test_slow(case): pass
-def test_slow_not(): pass
+@pytest.mark.slow(cases=["large"])
+@pytest.mark.parametrize("size", ["small", "large"])
+def test_size(size): pass
 @pytest.mark.skipif("HAS_GO" not in os.environ, reason="no Go")
 def test_go(): pass
+""",
+    "tests/test_c.py": """
+import os, pytest
+if "HAS_GO" not in os.environ: pytest.skip(allow_module_level=True)
+def test_c(): pass
 """,
     "conftest.py": """
 from parts import Part, add_option
@@ -45,7 +51,7 @@ def pytest_configure(config): config.pluginmanager.register(Part(config))
 }
 
 
-def test_the_rest_runs_what_is_listed_and_what_was_skipped(tmp_path: Path) -> None:
+def test_the_rest_runs_what_is_slow_and_what_was_skipped(tmp_path: Path) -> None:
     for name, text in FILES.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
@@ -56,23 +62,22 @@ def test_the_rest_runs_what_is_listed_and_what_was_skipped(tmp_path: Path) -> No
         printed = subprocess.check_output(command, cwd=tmp_path, env={"PATH": os.defpath} | variables, text=True)
         return re.findall(r"^PASSED .*::test_(.*)", printed, re.MULTILINE)
 
-    assert passed("--part=quick", "--numprocesses=1") == ["b", "slow_not"]
-    assert passed("--part=unit", HAS_GO="1") == ["slow_not", "go"]
-    assert passed("--part=rest", HAS_GO="1") == ["z", "slow[1]", "slow[4]", "go"]
-    assert passed("--part=rest", "--full", HAS_GO="1") == ["z", "long", *(f"slow[{n}]" for n in (1, 2, 3, 4)), "go"]
+    assert passed("--part=quick", "--numprocesses=1") == ["b", "size[small]"]
+    assert passed("--part=unit", HAS_GO="1") == ["size[small]", "go", "c"]
+    assert passed("--part=unit", "tests/test_b.py") == ["b"]
+    last = ["size[large]", "go", "c"]
+    assert passed("--part=rest", HAS_GO="1") == ["z", "slow[1]", "slow[4]", *last]
+    assert passed("--part=rest", "--full", HAS_GO="1") == ["z", "long", *(f"slow[{n}]" for n in (1, 2, 3, 4)), *last]
 
 
-def test_the_list_names_tests_that_exist() -> None:
-    slow = read_slow(REPOSITORY)
-    assert list(slow) == ["test", "test-rest", "full", "sample"]
-    for entry in chain(*slow.values()):
-        path, _, test = entry.partition("::")
-        assert (REPOSITORY / path).exists(), entry
-        assert not test or f"def {test.partition('[')[0]}(" in (REPOSITORY / path).read_text(), entry
+def test_the_marker_slow_stands_in_the_file_of_its_test() -> None:
+    """The rest imports only files that name it, so no part would run a test that gets it from elsewhere."""
+    helpers = [path for path in (REPOSITORY / "tests").rglob("*.py") if not path.match("test_*.py")]
+    assert [path.name for path in helpers if "mark.slow" in path.read_text()] == ["parts.py"]
 
 
 def test_the_gate_runs_what_the_rest_leaves_out() -> None:
-    slow = read_slow(REPOSITORY)
     assert "test-rest ARGS=--full" in STEPS.values()
-    for entry in slow["full"] + slow["sample"]:
-        assert any(covers(listed, entry) for listed in slow["test-rest"]), entry
+    for path in (REPOSITORY / "tests").rglob("test_*.py"):
+        text = path.read_text()
+        assert "mark.slow" in text or not re.search(r"mark\.(full|sample)\b", text), path

@@ -16,6 +16,8 @@ import pytest
 from tests.support.patience import PATIENCE_SECONDS
 from tools.compiled import REPOSITORY
 
+pytestmark = pytest.mark.slow
+
 # In place of each Python: records installations and builds, and does to the files what the real steps do.
 RECORDER = """
 case "$*" in

@@ -2,7 +2,11 @@
 
 import ast
 
+import pytest
+
 from tests.tidy.survey import name_of, source_files
+
+pytestmark = pytest.mark.slow
 
 # Add a name only if it exists on macOS, and on conda-forge's Python, which is built for an old C library.
 PORTABLE = {

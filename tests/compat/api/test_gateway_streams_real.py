@@ -12,6 +12,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
 from websockets.asyncio.client import connect
 from websockets.exceptions import ConnectionClosed
 
@@ -20,6 +21,8 @@ from tests.compat.gateway_requests import Request
 from tests.support.compat.both import run_on_both
 from tests.support.harness import EtcdProcess
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow(order=5)
 
 
 def talk(server: EtcdProcess, path: str, messages: Sequence[str | bytes], count: int, **options: Any) -> list[Any]:

@@ -18,6 +18,8 @@ from tests.support.compat.both import Client, Starter, path_of, run_on_both, run
 from tests.support.harness import EtcdProcess
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow
+
 # What a loaded machine may take between a grant and the question for its time.
 SECONDS_PASSED_MAX: Final = 15
 INT64_MAX: Final = (1 << 63) - 1

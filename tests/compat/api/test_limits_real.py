@@ -5,6 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
+
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.both import Client, run_on_both
 from tests.support.harness import EtcdProcess
@@ -51,6 +53,7 @@ def test_operations_of_a_transaction(tmp_path: Path) -> None:
     assert (3, "etcdserver: too many operations in txn request") in both.ours and (0, "") in both.ours
 
 
+@pytest.mark.slow
 def test_the_size_of_a_request(tmp_path: Path) -> None:
     """Counted is the entry as it stands in the log, with a header whose size depends on the id: not the last bytes."""
     sizes = [*range(REQUEST_BYTES - 80, REQUEST_BYTES - 40, 8), REQUEST_BYTES - 20, REQUEST_BYTES, REQUEST_BYTES + 100]

@@ -5,12 +5,16 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from etcdkit.pb import kv_pb2, rpc_pb2, v3election_pb2, v3lock_pb2
 from tests.support.compat import queues
 from tests.support.compat.both import Client, Starter, run_on_both, run_restarting
 from tests.support.compat.queues import RandomQueues, ask, granted, outcome, revoke, start, wait_keys
 from tests.support.harness import EtcdProcess
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow
 
 LockRequest, CampaignRequest = v3lock_pb2.LockRequest, v3election_pb2.CampaignRequest
 

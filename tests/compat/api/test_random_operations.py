@@ -21,6 +21,8 @@ from tests.support.harness import free_port, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.medium(order=1)
+
 SEEDS = (1, 2, 3, 4, 5)
 SEEDS_OF_HASH = (6, 7)
 OPERATIONS_PER_SEED = 600
@@ -44,11 +46,13 @@ def _is_known_difference(operation: Operation, expected: Reply, actual: Reply) -
     )
 
 
+@pytest.mark.slow(cases=["3", "4", "5"])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_same_answers_as_the_real_etcd(tmp_path: Path, seed: int) -> None:
     _compare(tmp_path, seed, [*generate(seed, OPERATIONS_PER_SEED), HASH_KV])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS_OF_HASH)
 def test_the_whole_store_has_the_same_hash(tmp_path: Path, seed: int) -> None:
     """Hash() counts every bucket. Without compactions: 3.5.1 removes a tombstone of exactly the compacted revision,
@@ -63,6 +67,7 @@ def test_the_whole_store_has_the_same_hash(tmp_path: Path, seed: int) -> None:
     _compare(tmp_path, seed, [*generate(seed, OPERATIONS_PER_SEED, compactions=False), HASH_KV, HASH], ports)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", NEWER_VERSIONS)
 @pytest.mark.parametrize("seed", range(1, int(os.environ.get("ETCDKIT_COMPAT_SEEDS", "2")) + 1))
 def test_same_answers_as_the_version_that_we_behave_as(tmp_path, version, seed):

@@ -13,6 +13,8 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
+
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, UNKNOWN
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.both import Client
@@ -20,6 +22,8 @@ from tests.support.harness_cluster import HarnessMember, RunningCluster, start_e
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=3)
 
 PUT: Final = ("KV/Put", pb.PutRequest(key=b"a", value=b"v").SerializeToString())
 GET: Final = ("KV/Range", pb.RangeRequest(key=b"a").SerializeToString())

@@ -20,6 +20,8 @@ from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow
+
 SEEDS = (1, 2, 3, 4, 5, 6)
 
 

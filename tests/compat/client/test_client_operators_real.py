@@ -13,6 +13,8 @@ from tests.support.harness import clean_environment
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 RANGES: Final[tuple[tuple[dict[str, str], list[str]], ...]] = (
     ({"key": "a"}, ["a"]),
     ({"key": "b", "range_end": "d"}, ["b", "d"]),

@@ -22,6 +22,8 @@ from tests.support.client_halves import HALVES, beside, block, done, enter, in_l
 from tests.support.machine import go_etcd, released_etcd
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=4)
+
 TTL = 600
 
 

@@ -46,6 +46,8 @@ from tests.support.machine import go_etcd
 from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 TTL = 600
 
 

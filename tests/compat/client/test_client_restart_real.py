@@ -4,10 +4,14 @@ import os
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.testing import EtcdServer
 from tests.support.machine import go_etcd
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow(order=5)
 
 
 def test_a_watch_and_a_renewal_go_on_after_a_clean_restart():

@@ -22,6 +22,8 @@ from tests.support.client_halves import HALVES, beside, block, done, enter, leav
 from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 TTL = 600
 ROOT = {"user": "root", "password": "secret"}
 

@@ -14,6 +14,8 @@ import urllib.request
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from etcdkit.base.errors import UNAVAILABLE
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.api.test_timeouts_real import PUT
@@ -23,6 +25,8 @@ from tests.support.harness_cluster import HarnessMember, RunningCluster, start_e
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 CONNECTION_LOST: Final = (UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost")
 PIECE_BYTES: Final = 65536

@@ -34,6 +34,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module", params=["ours", "real"])
 def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:

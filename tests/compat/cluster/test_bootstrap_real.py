@@ -38,6 +38,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 from tests.unit.server.bootstrap.test_force_new_cluster import force_recovered
 
+pytestmark = pytest.mark.slow(order=5)
+
 TOKEN: Final = "a-token"
 
 

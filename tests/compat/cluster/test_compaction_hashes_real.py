@@ -11,6 +11,8 @@ from tests.support.machine import go_etcd
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.storage.store_on_disk import finish_compaction, open_store
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.mark.parametrize("version", ["3.5.36", "3.6.17"])
 def test_histories_in_which_often_no_key_is_left(tmp_path, version):

@@ -23,6 +23,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=3)
+
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 WRITERS = 8
 

@@ -15,6 +15,8 @@ from tests.support.machine import go_etcd, released_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=4)
+
 LEADERS = {
     "ours": lambda: ours_binary("etcd"),
     "released": lambda: released_etcd("0.4.1"),

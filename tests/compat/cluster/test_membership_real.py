@@ -8,6 +8,8 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from etcdkit.pb import raft_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.bolt.reader import BoltReader
@@ -18,6 +20,8 @@ from tests.support.harness import EtcdProcess
 from tests.support.machine import go_etcd
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 # Nobody listens there; ids of members that are added have the time in them, so they are named by these.
 LEARNER, OTHER, THIRD = "http://127.0.0.1:4", "http://127.0.0.1:5", "http://127.0.0.1:6"

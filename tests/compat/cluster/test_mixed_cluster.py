@@ -41,6 +41,8 @@ from tests.support.harness_cluster import RunningCluster
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 # Parts of a run: in each another member leads. Two clusters of three: 2,016 operations.
 PARTS: Final = 3
 OPERATIONS_PER_PART: Final = 336

@@ -22,6 +22,8 @@ from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.machine import go_etcd
 from tests.support.patience import wait_until
 
+pytestmark = pytest.mark.slow
+
 OPERATIONS = 700
 PROPOSED = {
     b"Put": pb.PutRequest,

@@ -25,6 +25,8 @@ from tests.support.harness_cluster import HarnessMember, RunningCluster, start_e
 from tests.support.machine import go_etcd
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 # Without the check a change of membership need not wait for five seconds of quiet connections.
 FLAGS = ("--strict-reconfig-check=false",)
 DEPTHS = (1, 2, 49, 50, 51, 98, 99, 100, 101, NESTED_MAX - 1, NESTED_MAX)

@@ -18,6 +18,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 NEVER = pb.Compare(key=b"absent", target=pb.Compare.VERSION, result=pb.Compare.GREATER, version=0)
 
 

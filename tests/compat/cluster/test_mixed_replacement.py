@@ -26,6 +26,8 @@ from tests.support.harness_cluster import RunningCluster
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.patient_client import patient_async_client
 
+pytestmark = pytest.mark.slow(order=5)
+
 CLIENTS_PER_MEMBER: Final = 2
 # Between two replacements: that a cluster of both kinds is at work, too.
 OPERATIONS_BETWEEN: Final = 100

@@ -12,6 +12,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
+
 from tests.support.compat.mixed import (
     OURS,
     REAL,
@@ -24,6 +26,8 @@ from tests.support.compat.mixed import (
 from tests.support.harness_cluster import HarnessMember, RunningCluster
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client
+
+pytestmark = pytest.mark.slow(order=3)
 
 SNAPSHOT_COUNT: Final = 100
 CATCH_UP_ENTRIES: Final = 5000

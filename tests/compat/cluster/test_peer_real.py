@@ -13,6 +13,8 @@ import subprocess
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
+
 from etcdkit.pb.raft_values import Entry, Message, Snapshot
 from etcdkit.raft.constants import (
     MSG_APP,
@@ -28,6 +30,8 @@ from tests.support.harness import EtcdProcess, clean_environment, free_port, sta
 from tests.support.patience import PATIENCE_SECONDS, until
 from tests.support.reference import reference_binary
 from tests.support.transport.members import Member, Recorder, ask, is_attached, request, run
+
+pytestmark = pytest.mark.slow(order=5)
 
 QUICK_ETCD: Final = ("--heartbeat-interval=50", "--election-timeout=500")
 # Our follower votes for nobody: where it is in the quorum, a leader that steps down would be the last one.

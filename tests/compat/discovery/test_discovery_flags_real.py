@@ -26,6 +26,8 @@ from tests.compat.discovery.test_discovery_tls_real import (
 from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(scope="module")
 def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:

@@ -18,6 +18,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 SERVICE: Final = "http://10.0.0.9:2379"
 NAMES: Final = ("m1", "m2", "m3")
 

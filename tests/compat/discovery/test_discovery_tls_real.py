@@ -26,6 +26,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 SERVICES = ("ours", "real")
 READY = "ready to serve client requests"
 

@@ -11,6 +11,8 @@ import pytest
 from tests.support.certificates import Authority
 from tests.support.hosts.discovery_host import PLAIN_PORT, SECURE_PORT, can_make_a_host, run_on_a_host
 
+pytestmark = pytest.mark.slow(order=5)
+
 RECORDS: Final = {
     "m1.x.test A": ["127.0.0.1"],
     "_etcd-client._tcp.x.test SRV": [f"0 0 {PLAIN_PORT} m1.x.test."],

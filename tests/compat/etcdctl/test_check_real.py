@@ -11,6 +11,8 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+import pytest
+
 from etcdkit.client.rpc.method import MAINTENANCE_ALARM
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.compat.etcdctl.test_etcdctl_real import OURS, Outcome, level, real
@@ -18,6 +20,8 @@ from tests.support.harness import EtcdProcess, clean_environment, start_etcd
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 
 def test_failures_are_counted_alike_and_an_interrupt_ends_the_load(tmp_path: Path) -> None:

@@ -20,6 +20,8 @@ from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 # Nobody listens on these ports: members that are never started. One after the other, for an id does not come back.
 PORTS: Final = itertools.count(100, 2)
 

@@ -25,6 +25,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:

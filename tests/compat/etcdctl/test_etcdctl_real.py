@@ -31,6 +31,8 @@ from tests.support.harness import EtcdProcess, clean_environment, free_port, sta
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdctl.main")
 PATIENT: Final = f"--command-timeout={PATIENCE_SECONDS}s"
 
@@ -561,21 +563,25 @@ def check_equal(line: Line, endpoint: str | None) -> None:
     assert expected == actual, f"\nreal {expected}\nours {actual}"
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("line", TREE, ids=str)
 def test_words_and_flags_are_understood_alike(line: Line) -> None:
     check_equal(line, None)
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("line", ARGUMENTS, ids=str)
 def test_wrong_arguments_are_refused_alike(line: Line, seeded: EtcdProcess) -> None:
     check_equal(line, seeded.endpoint)
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("line", READS, ids=str)
 def test_answers_are_printed_alike(line: Line, seeded: EtcdProcess) -> None:
     check_equal(line, seeded.endpoint)
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("line", TRANSACTIONS + INTERACTIVE_WATCHES, ids=str)
 def test_standard_input_is_understood_alike(line: Line, seeded: EtcdProcess) -> None:
     check_equal(line, seeded.endpoint)

@@ -22,6 +22,7 @@ def locked(tmp_path_factory):
         yield run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variables", [{}, {"LC_CTYPE": "C", "ETCDCTL_API": "3"}, {"LC_CTYPE": "C.UTF-8"}])
 def test_files_and_variables(locked, variables):
     script = "ls /dev/fd/; env | grep -v ETCD_LOCK_ | sort"

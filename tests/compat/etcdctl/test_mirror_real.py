@@ -12,6 +12,8 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import delete_request, put_request, watch_request
 from etcdkit.pb import kv_pb2
@@ -20,6 +22,8 @@ from tests.support.harness import EtcdProcess, clean_environment, free_port, sta
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 PREFIXES: Final = (b"real/", b"ours/")
 # A member alone elects itself sooner.

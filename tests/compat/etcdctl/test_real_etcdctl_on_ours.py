@@ -13,6 +13,8 @@ import threading
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
+
 from tests.compat.etcdctl.test_etcdctl_real import EXPIRING, READS, WRITES, Line, Outcome, level_lease, real, run
 from tests.support.compat.both import run_on_both
 from tests.support.compat.directories import look, write
@@ -20,6 +22,8 @@ from tests.support.harness import EtcdProcess, clean_environment, free_port, sta
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 
 def level_server(output: bytes) -> bytes:

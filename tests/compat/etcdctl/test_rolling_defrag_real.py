@@ -13,6 +13,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=3)
+
 QUOTA_BYTES = 4_000_000
 ROLLING = ("defrag", "--cluster", "--rolling", "--command-timeout=20s")
 

@@ -23,6 +23,7 @@ PROGRAMS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("whose", PROGRAMS)
 def test_a_member_its_snapshot_and_its_directory_agree(whose, tmp_path, capsys, monkeypatch):
     def output(program, *words):

@@ -12,6 +12,8 @@ from etcdkit.embed.settings.flag_table import BY_NAME
 from tests.support.harness import clean_environment
 from tests.support.machine import GO_VERSIONS, go_etcd
 
+pytestmark = pytest.mark.slow(order=5)
+
 # `-w, --write-out string   text (default "simple")`, and etcdctl's older `-w, --write-out="simple"   text`.
 FLAG = re.compile(r"^ +(?:-(\w), )?--([\w-]+)(?:\[?=(\S*?)\]?\t.*| .*?(?:\(default (\S+)\))?)$", re.MULTILINE)
 COMMAND = re.compile(r"^(?:\t([a-z-]+)\t|  ([a-z0-9-]+) +[A-Z\[])", re.MULTILINE)

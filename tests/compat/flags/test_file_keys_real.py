@@ -19,6 +19,8 @@ from tests.support.machine import GO_VERSIONS, go_etcd, lack, need_program
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 SOURCES = (
     "server/v3@v{}/embed/config.go",
     "server/v3@v{}/etcdmain/config.go",

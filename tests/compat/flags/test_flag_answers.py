@@ -19,6 +19,8 @@ from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.tls import MemberTls
 from tools.flag_answers import TABLE, find_reason
 
+pytestmark = pytest.mark.slow
+
 ANSWERS: Final = [json.loads(line) for line in TABLE.read_text().splitlines()]
 LONG: Final = "x" * 300
 

@@ -18,6 +18,8 @@ from tests.support.harness import clean_environment
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 class Outcome(NamedTuple):
     code: int
@@ -212,6 +214,7 @@ DIFFERENT: Final[tuple[tuple[str, int, int, str], ...]] = (
 )
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("line", SAME)
 def test_command_lines(line: str, tmp_path: Path) -> None:
     _compare(line.split(), {}, tmp_path)
@@ -222,6 +225,7 @@ def test_variables(variables: str, line: str, tmp_path: Path) -> None:
     _compare(line.split(), dict(item.split("=", 1) for item in variables.split()), tmp_path)
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("text", CONFIG_FILES)
 def test_config_files(text: str, tmp_path: Path) -> None:
     path = tmp_path / "etcd.yml"

@@ -19,6 +19,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 WHOSE = ("ours", "real")
 # The last line of a start, as both have it.
 READY = b"serving client traffic insecurely"

@@ -24,6 +24,8 @@ from tests.support.harness import free_port
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 # Few letters make shared prefixes likely. These are the borders of ranges, and the neighbours of the separator.
 NAMES = st.lists(st.sampled_from(b"\0\xff\xfe/0"), min_size=1, max_size=5).map(bytes) | st.binary(min_size=1)
 SHORT = st.builds(lambda name, size: name[:size], NAMES, st.integers(1, 2))

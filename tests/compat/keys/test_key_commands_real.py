@@ -16,6 +16,8 @@ from tests.compat.keys.content import content, file_of, fill, leases, numbered
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def test_ls(client, ctl):
     assert ctl("ls").out == "" and "ETCDCTL_API=2 etcdctl ls" in ctl("ls").err

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+import pytest
 import yaml
 
 from etcdkit.admin.archive.folder import Archive
@@ -22,6 +23,8 @@ from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.machine import find_program, need
 from tests.support.ours import ours_binary
 from tests.support.reference import REPOSITORY
+
+pytestmark = pytest.mark.slow(order=5)
 
 RULES: Final = REPOSITORY / "contrib/prometheus/alerts.yml"
 DASHBOARD: Final = REPOSITORY / "contrib/grafana/etcdkit.json"

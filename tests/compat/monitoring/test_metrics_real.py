@@ -18,6 +18,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 SUFFIXES: Final = ("_bucket", "_sum", "_count")
 # Either may have them or not.
 BY_CHANCE: Final = {

@@ -23,6 +23,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 REAL_VERSION: Final = "3.5.1"
 
 # Families that 3.5.1 shows and we do not.

@@ -2,12 +2,16 @@
 
 import shutil
 
+import pytest
+
 from etcdkit.server.upkeep.quota_warning import NEAR_TEXT
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 # 100 values of 4,200 bytes take about 0.85 MB here.
 TIGHT, AMPLE = "--quota-backend-bytes=1000000", "--quota-backend-bytes=1500000"

@@ -20,6 +20,8 @@ from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 CANARY: Final = b"canary-5e1f"
 PUT: Final = pb.PutRequest(key=b'k"\n\xff', value=CANARY, lease=26, prev_kv=True)
 GET: Final = pb.RangeRequest(key=b"a", range_end=b"z", limit=3, sort_order=pb.RangeRequest.DESCEND)

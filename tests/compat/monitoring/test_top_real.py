@@ -15,6 +15,7 @@ from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
 
 
+@pytest.mark.slow
 def test_a_client_with_a_certificate_in_all_apis(tmp_path):
     authority, port, secure_port = Authority(tmp_path, "ca"), free_port(), free_port()
     shop, url = authority.issue("shop"), f"https://127.0.0.1:{secure_port}"

@@ -21,6 +21,8 @@ from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 PUT = rpc.PutRequest(key=b"a", value=b"secret", lease=7)
 CALLS = [
     ("Lease/LeaseGrant", rpc.LeaseGrantRequest(ID=7, TTL=600)),

@@ -17,6 +17,8 @@ from tests.support.harness import EtcdProcess, free_port, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 HEADERS: Final = (
     "content-type",
     "access-control-allow-origin",

@@ -24,6 +24,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 Seen = TypeVar("Seen")
 
 WATCH = b"/etcdserverpb.Watch/Watch"

@@ -14,6 +14,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 COMMAND_LINES = (
     "",
     "--foo start",

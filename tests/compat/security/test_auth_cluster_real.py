@@ -14,6 +14,8 @@ from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 STEPS = 300
 
 

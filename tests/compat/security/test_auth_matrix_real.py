@@ -7,6 +7,8 @@ import json
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
+
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.auth_matrix import (
@@ -26,6 +28,8 @@ from tests.support.compat.both import Both, path_of, run_on_both
 from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow(order=5)
 
 Cells = dict[tuple[str, bytes], tuple[int, str]]
 STREAMS: Final = ("Watch/Watch", "Lease/LeaseKeepAlive", "Maintenance/Snapshot", "/v3electionpb.Election/Observe")

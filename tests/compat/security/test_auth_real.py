@@ -19,6 +19,8 @@ from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow
+
 STEPS_PER_SEED: Final = 700
 SEEDS: Final = (1, 2)
 

@@ -29,6 +29,8 @@ from tests.support.harness import clean_environment, free_port
 from tests.support.machine import go_etcd
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=4)
+
 GO = "3.6.17"
 STATUS = b"/etcdserverpb.Maintenance/Status"
 USUAL = [

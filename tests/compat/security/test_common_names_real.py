@@ -20,6 +20,8 @@ from tests.support.compat.auth_matrix import CHEAP, delete, get, put, set_up, tx
 from tests.support.compat.auth_operations import Player, Step
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 # Common names; passless can log in no other way, and nobody has no name at all.
 NAMES: Final = ("reader", "writer", "root", "passless", "unheard-of", "")
 # A token beside the certificate, which counts more, whoever shows it.

@@ -11,9 +11,13 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from tests.compat.etcdctl.test_etcdctl_real import OURS, Line, Outcome, lines, real, run
 from tests.support.harness import free_port, start_etcd
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 USERS: Final = [
     *lines("""

@@ -14,6 +14,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 
 def start(folder: Path, whose: Sequence[str], tls: Tls, flags: Sequence[str] = ()) -> RunningCluster:
     binaries = [ours_binary("etcd") if each == "ours" else reference_binary("etcd") for each in whose]

@@ -18,6 +18,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 UNITS: Final = REPOSITORY / "contrib/systemd"
 
 

@@ -31,6 +31,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 from tests.support.storage.stored import open_or_import
 
+pytestmark = pytest.mark.slow(order=5)
+
 KEYS = 20_000
 PER_TXN = 100
 LEASE_ID = 0x1234_5678_9ABC_DEF0

@@ -19,6 +19,8 @@ from tests.support.harness import EtcdProcess, free_port, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow
+
 MANY_SNAPSHOTS: Final = ("--snapshot-count=50",)
 NO_SNAPSHOT: Final = ("--snapshot-count=100000",)
 

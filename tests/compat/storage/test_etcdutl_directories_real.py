@@ -21,6 +21,8 @@ from tests.support.harness import EtcdProcess, clean_environment, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 V2: Final = "--enable-v2"
 
 

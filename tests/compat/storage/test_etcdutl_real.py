@@ -22,6 +22,8 @@ from tests.support.harness import EtcdProcess, clean_environment, start_etcd
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdutl.main")
 OURS_CTL: Final = (sys.executable, "-m", "etcdkit.cli.etcdctl.main")
 
@@ -228,6 +230,7 @@ def both(line: str, files: Path, tmp_path: Path, *, tool: str = "etcdutl") -> tu
     return run(theirs, line, files, tmp_path / "theirs"), run(ours, line, files, tmp_path / "ours")
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("line", WORDS + STATUS)
 def test_words_are_understood_and_files_described_alike(line: str, files: Path, tmp_path: Path) -> None:
     expected, actual = both(line, files, tmp_path)

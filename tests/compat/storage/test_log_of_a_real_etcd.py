@@ -5,6 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState
@@ -16,6 +18,8 @@ from tests.support.compat.both import Client
 from tests.support.harness import start_etcd
 from tests.support.machine import go_etcd
 from tests.support.storage.machine import Machine, open_machine
+
+pytestmark = pytest.mark.slow(order=5)
 
 STRANGE = b"\xff\xfe"
 # What Go's grpc and protobuf take; upb gives up long before.

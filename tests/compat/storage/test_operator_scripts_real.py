@@ -12,6 +12,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 QUICK = ("--heartbeat-interval=20", "--election-timeout=200")
 REPLACE = "rm -r $M/snap $M/wal; mv default.etcd/member/* $M"
 OVERLAY = "cp -r default.etcd/member data"

@@ -18,6 +18,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 from tests.support.server.short_log import records_of
 
+pytestmark = pytest.mark.slow(order=5)
+
 PAGE = 4096
 DELETION = 302
 

@@ -8,12 +8,16 @@ import sys
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.both import Client
 from tests.support.compat.directories import State, look, save_snapshot, write
 from tests.support.harness import clean_environment, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 BUMP: Final = 1_000_000
 

@@ -28,6 +28,8 @@ from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 from tests.support.storage.stored import newest_snapshot
 
+pytestmark = pytest.mark.slow(order=5)
+
 OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdutl.main")
 KEYS: Final = 2_000
 TOKEN: Final = "restored"

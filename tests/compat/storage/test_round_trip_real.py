@@ -18,6 +18,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from etcdkit.client.rpc import RpcClient
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.both import Client
@@ -26,6 +28,8 @@ from tests.support.harness import EtcdProcess, clean_environment, free_port, sta
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 KEYS: Final = int(os.environ.get("ETCDKIT_ROUND_TRIP_KEYS", "1000"))
 KILLS: Final = int(os.environ.get("ETCDKIT_ROUND_TRIP_KILLS", "1"))

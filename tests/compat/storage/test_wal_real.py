@@ -35,6 +35,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 from tests.support.storage.logs import without_marks
 
+pytestmark = pytest.mark.slow
+
 PUTS = 60
 V2_STEPS = 700
 SEED = 20_240_607

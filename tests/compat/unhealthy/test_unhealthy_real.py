@@ -18,6 +18,8 @@ from tests.compat.unhealthy.states import MAIN_STATES, STATES
 from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 
+pytestmark = pytest.mark.slow(order=3)
+
 UPSTREAM = {"3.5": "3.5.36", "3.7": "3.7.4"}
 # Until the members' request timeout of 13 s is over, two open calls prove nothing.
 WAIT_SECONDS_MIN = 15

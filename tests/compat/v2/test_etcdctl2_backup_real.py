@@ -5,11 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+import pytest
+
 from tests.compat.etcdctl.test_etcdctl_real import Line, Outcome, run
 from tests.compat.v2.test_etcdctl2_real import API_2, ctl, programs, start
 from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.machine import UNPACKED
 from tests.support.ours import ours_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 __all__ = ["programs"]  # a fixture
 

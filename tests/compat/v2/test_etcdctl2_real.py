@@ -24,6 +24,8 @@ from tests.support.machine import UNPACKED, need
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 API_2: Final = {"ETCDCTL_API": "2"}
 # A busy machine may be slow; what must fail of a time-out says so on its own line.
 PATIENT: Final = f"--timeout={PATIENCE_SECONDS}s --total-timeout={PATIENCE_SECONDS}s"

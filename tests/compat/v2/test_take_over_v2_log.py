@@ -5,12 +5,16 @@ from __future__ import annotations
 import urllib.request
 from pathlib import Path
 
+import pytest
+
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.support.harness import free_port, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 
 def _put_v2(url: str, key: str, value: str) -> None:

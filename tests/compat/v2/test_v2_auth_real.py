@@ -27,6 +27,8 @@ from tests.support.machine import need
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:

@@ -10,6 +10,8 @@ from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 THROUGH_THE_LOG = [
     ("PUT", "/v2/keys/a?value=1", None),
     ("POST", "/v2/keys/a?value=1&ttl=1", None),

@@ -13,6 +13,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 KEYS = 12
 REFUSAL = "detected disallowed custom content in v2store for stage --v2-deprecation=write-only"
 WARNING = "detected custom v2store content"

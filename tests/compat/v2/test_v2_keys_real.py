@@ -21,6 +21,8 @@ from tests.support.harness import start_etcd
 from tests.support.machine import UNPACKED, need
 from tests.support.ours import ours_binary
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(int(os.environ.get("ETCDKIT_V2_SEEDS", "1")))
 STEPS = int(os.environ.get("ETCDKIT_V2_STEPS", "400"))
 

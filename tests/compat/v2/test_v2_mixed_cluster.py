@@ -9,11 +9,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from tests.compat.v2_operations import random_call
 from tests.support.compat.mixed import OURS, PAUSE_SECONDS, REAL, move_leader, start_mixed_cluster
 from tests.support.compat.v2_http import Call, V2Client
 from tests.support.harness_cluster import HarnessMember, RunningCluster
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow(order=5)
 
 # A restart between the parts begins with a `.snap`.
 FLAGS: Final = ("--enable-v2", "--snapshot-count=100")

@@ -20,6 +20,8 @@ from tests.support.machine import UNPACKED, need
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 READY: Final = "v2 proxy started listening"
 FORM: Final = {"Content-Type": "application/x-www-form-urlencoded"}
 # What differs from one moment to the next; and the 3.4 proxy says CORS twice, or, for a redirection, not at all.

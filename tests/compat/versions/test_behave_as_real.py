@@ -26,6 +26,8 @@ from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 UNKNOWN_ORDER = pb.RangeRequest(key=b"a", sort_order=77)
 IN_TXN = pb.TxnRequest(failure=[pb.RequestOp(request_range=UNKNOWN_ORDER)])
 FAULTY_PUT = pb.RequestOp(request_put=pb.PutRequest(key=b"missing", ignore_value=True, lease=9))

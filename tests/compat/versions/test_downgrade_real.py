@@ -20,6 +20,8 @@ from tests.support.harness import EtcdProcess, wait_until_healthy
 from tests.support.machine import go_etcd
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=3)
+
 VALIDATE, ENABLE, CANCEL = pb.DowngradeRequest.VALIDATE, pb.DowngradeRequest.ENABLE, pb.DowngradeRequest.CANCEL
 CHECK: Final = "--experimental-downgrade-check-time=50ms"
 VERSIONS: Final = (

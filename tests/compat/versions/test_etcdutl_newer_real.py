@@ -22,6 +22,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def newer(program: str) -> Path:
     return go_etcd("3.6.17") / program

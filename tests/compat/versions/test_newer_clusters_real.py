@@ -11,6 +11,8 @@ from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.secured import Load, SecuredCluster, call
 from tests.support.machine import go_etcd
 
+pytestmark = pytest.mark.slow(order=4)
+
 SHORT_LOG = ("--snapshot-count=50", "--snapshot-catchup-entries=10")
 PASSED = "finished peer corruption check"
 
@@ -50,6 +52,7 @@ def wait_checked(cluster, leader):
     cluster.wait("a corruption check", lambda: cluster.let_lead(leader) or leader.count(PASSED) > before)
 
 
+@pytest.mark.full(cases=["3.6.17"])
 @pytest.mark.parametrize("go", ["3.6.17", "3.7.4"])
 def test_a_full_member(tmp_path, go):
     go_etcd(go)
@@ -121,6 +124,7 @@ WITH_GO = [
 ]
 
 
+@pytest.mark.full(cases=["ours"])
 @pytest.mark.parametrize("steps", [WITHOUT_GO, WITH_GO], ids=["ours", "mixed"])
 def test_up_to_3_7_and_back(tmp_path, steps):
     for program in {program for _, programs, _ in steps for program in programs if program.count(".") == 2}:

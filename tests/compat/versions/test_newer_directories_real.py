@@ -14,6 +14,8 @@ from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=3)
+
 KEYS = 20
 
 

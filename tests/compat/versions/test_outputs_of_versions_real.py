@@ -16,6 +16,8 @@ from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 LEASE = 0x2A
 LINES = """
     endpoint status

@@ -13,6 +13,8 @@ import pytest
 from tests.e2e.archives.run import Run
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 SEEDS = int(os.environ.get("ETCDKIT_ARCHIVE_SEEDS", "6"))
 STEPS = 12
 # The other seeds use Go's etcd: its starts and snapshots take far less CPU, and the archiver is the same.

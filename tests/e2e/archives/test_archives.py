@@ -25,6 +25,8 @@ from tests.e2e.archives.run import read_database
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.unit.admin.backup.test_metrics import values_of
 
+pytestmark = pytest.mark.slow(order=4)
+
 # Folders that the release wrote with `snapshot save --incremental`:
 #   empty      two archives of a cluster without any write
 #   plain      config=good; then config=bad and lock=x

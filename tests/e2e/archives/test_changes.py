@@ -31,6 +31,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 from tests.support.small_disk import MIB, small_disk
 
+pytestmark = pytest.mark.slow(order=4)
+
 both_kinds = pytest.mark.parametrize("kind", [[], ["--incremental"]], ids=["full", "incremental"])
 OFTEN = "--every=300ms"
 HASTY = "--dial-timeout=2s", "--command-timeout=2s"

@@ -18,6 +18,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 LARGE = "x" * 100_000  # several blobs of the download
 
 

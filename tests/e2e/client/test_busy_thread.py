@@ -12,6 +12,8 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.support.patience import wait_until
 from tests.support.patient_client import patient_client
 
+pytestmark = pytest.mark.slow(order=5)
+
 DELAY_SECONDS = 0.01
 
 

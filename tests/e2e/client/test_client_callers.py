@@ -22,6 +22,8 @@ from tests.e2e.client.test_client_endings import OPERATIONS, POINTS, TTL, connec
 from tests.support.client_halves import block, done
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 server, judge = endings.server, endings.judge
 # The others expect to be alone with their keys or their file.
 SHAREABLE = [operation for name, operation in OPERATIONS.items() if name not in ("keys", "snapshot")]

@@ -46,6 +46,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 IS_LONG: Final = "ETCDKIT_CLIENT_ROUNDS" in os.environ
 ROUNDS: Final = int(os.environ.get("ETCDKIT_CLIENT_ROUNDS", "3"))
 TTL: Final = 3
@@ -442,6 +444,7 @@ LONG: Final = (
 RUNS: Final = list(product(LONG, ("nghttp2", "h2")) if IS_LONG else SHORT.items())
 
 
+@pytest.mark.full(cases=["ours plain direct-h2", "ours plain haproxy-nghttp2", "3.5.36 secured direct-h2"])
 @pytest.mark.parametrize(("setting", "http2"), RUNS, indirect=["http2"])
 @pytest.mark.timeout(600 + ROUNDS * 30)
 def test_promises_hold_while_members_fail(setting, http2, tmp_path):

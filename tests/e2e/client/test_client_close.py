@@ -23,6 +23,8 @@ from tests.support.client_halves import HALVES, beside, block, done, enter, in_l
 from tests.support.harness import free_port
 from tests.support.patience import PATIENCE_SECONDS, until
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(scope="module")
 def server():

@@ -15,6 +15,8 @@ from etcdkit.transport import srv
 from tests.support.name_server import NameServer
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture
 def resolver(monkeypatch):

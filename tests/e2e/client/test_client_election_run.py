@@ -9,6 +9,8 @@ from etcdkit.testing import Link
 from tests.support.client_halves import HALVES, beside, done, in_loop, until_count
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(params=HALVES)
 def client(request, etcd_env):

@@ -21,6 +21,8 @@ from tests.e2e.client.test_client_watches import is_in_finalizer
 from tests.support.client_halves import done, enter, leave, listed
 from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 POINTS = int(os.environ.get("ETCDKIT_CLIENT_POINTS", "4"))
 TTL = 600
 

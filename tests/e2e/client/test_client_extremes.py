@@ -13,6 +13,8 @@ from etcdkit.testing import EtcdServer
 from tests.support.client_halves import HALVES, beside, block, done, until_count
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(scope="module")
 def server():

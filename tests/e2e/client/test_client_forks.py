@@ -8,6 +8,8 @@ import pytest
 
 from etcdkit.testing import factories
 
+pytestmark = pytest.mark.slow(order=5)
+
 tls_server = factories.etcd_server(tls=True, scope="module")
 tls_env = factories.etcd_env("tls_server")
 

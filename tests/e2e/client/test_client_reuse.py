@@ -115,6 +115,7 @@ def test_a_write_notices_that_the_member_has_closed_the_connection(monkeypatch):
         assert in_thread(client.put, "a", "2") == revision + 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ping_after", [0, inf])
 def test_a_write_avoids_a_connection_that_has_gone_silent(etcd_env, monkeypatch, ping_after):
     monkeypatch.setattr(pool, "PING_AFTER_SECONDS", ping_after)
@@ -130,6 +131,7 @@ def test_a_write_avoids_a_connection_that_has_gone_silent(etcd_env, monkeypatch,
         assert client.get("a").version == 8
 
 
+@pytest.mark.slow
 def test_a_write_is_not_sent_to_the_only_member_while_it_hangs(monkeypatch):
     monkeypatch.setattr(pool, "PING_AFTER_SECONDS", inf)
     with EtcdServer() as server, server.client(timeout=PATIENCE_SECONDS) as client:

@@ -21,6 +21,8 @@ from tests.support.harness import EtcdProcess, free_port, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 TOKENS: Final = ("--auth-token=simple", "--auth-token-ttl=2")
 # It is renewed every 3.2 s (see `followers`), when the token has expired: members look for expired ones every second.
 LEASE_SECONDS: Final = 9600

@@ -15,6 +15,8 @@ from etcdkit.client.rpc.pool import Pool
 from etcdkit.testing import EtcdServer
 from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(scope="module")
 def server():

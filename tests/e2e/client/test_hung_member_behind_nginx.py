@@ -10,6 +10,8 @@ from etcdkit.testing import EtcdCluster
 from tests.support.hosts.load_balancers import running_balancer
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture
 def client_beside_hung_member(tmp_path, monkeypatch):

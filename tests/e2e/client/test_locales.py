@@ -21,6 +21,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = [pytest.mark.slow, pytest.mark.sample]
+
 TEXT = "größe€日本".encode()
 # Not UTF-8. Big5 has two codes for one character (A2CC, A451). Python's tables lack GBK's 80, and differ from the C
 # library's for EUC-JP's 8FA2B7.

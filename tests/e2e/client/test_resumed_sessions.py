@@ -14,6 +14,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.resuming_client import HTTP1, HTTP2, ResumingClient
 
+pytestmark = pytest.mark.slow
+
 PORTS = ("client", "client http", "peer", "metrics", "grpc-proxy", "metrics of grpc-proxy", "v2 proxy")
 
 

@@ -7,6 +7,8 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
+import pytest
+
 from etcdkit import Client
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.members import overview
@@ -18,6 +20,8 @@ from tests.support.harness import clean_environment, free_port
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow(order=5)
 
 ROLLING = ("defrag", "--cluster", "--rolling")
 

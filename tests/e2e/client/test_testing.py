@@ -7,8 +7,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import REPOSITORY
+
+pytestmark = pytest.mark.slow(order=5)
 
 PYTEST = ("-m", "pytest", "-W", "error", "-p", "no:cacheprovider")
 PAGE_TESTS = 7

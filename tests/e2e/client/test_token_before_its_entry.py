@@ -5,12 +5,16 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+import pytest
+
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.auth_matrix import CHEAP, get, put, set_up
 from tests.support.compat.auth_operations import Player, Step
 from tests.support.compat.both import path_of
 from tests.support.faults.board import Board, running_board
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow(order=5)
 
 
 class Streams:

@@ -22,6 +22,8 @@ from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=2)
+
 PASSWORD = "not in any log"
 AUTO_JOIN = "--auto-join"
 
@@ -324,6 +326,7 @@ def test_a_member_without_auto_join_shows_its_token(tmp_path):
         assert list(site.wait_for_voters(1)) == ["m1"]
 
 
+@pytest.mark.full(cases=["3.6.17"])
 @pytest.mark.parametrize("version", ["3.5.36", "3.6.17", "3.7.4"])
 def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
     with Site(tmp_path, "https") as site:

@@ -25,6 +25,8 @@ from tests.support.faults.clients import Clients
 from tests.support.machine import go_etcd, released_etcd
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=4)
+
 IS_LONG = "ETCDKIT_CLUSTER_ROUNDS" in os.environ
 ROUNDS = int(os.environ.get("ETCDKIT_CLUSTER_ROUNDS", "10"))
 CLIENTS_PER_MEMBER = 2
@@ -108,6 +110,7 @@ TROUBLES: tuple[Nemesis, ...] = (
 )
 
 
+@pytest.mark.full(cases=["5"])
 @pytest.mark.parametrize("size", [3, 5])
 @pytest.mark.timeout(60 + ROUNDS * 30)
 def test_a_cluster_keeps_its_promises_in_trouble(tmp_path: Path, size: int) -> None:
@@ -134,6 +137,7 @@ async def _split_the_first(board: Board, clients: Clients, rng: random.Random) -
     await board.links.heal()
 
 
+@pytest.mark.full(cases=["go-3.7.4"])
 @pytest.mark.parametrize("version", ["3.7.4", *(["3.5.36", "3.6.17"] if IS_LONG else [])])
 @pytest.mark.parametrize("leads", ["ours", "go"])
 @pytest.mark.timeout(120 + ROUNDS * 30)

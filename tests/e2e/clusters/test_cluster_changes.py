@@ -8,6 +8,8 @@ import subprocess
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
+
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.both import Client
 from tests.support.founded import write_founding_log
@@ -15,6 +17,8 @@ from tests.support.harness import free_port, start_etcd
 from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow(order=5)
 
 # Where a stop waits for something in vain it gives up only after this (embed.etcd).
 WAITING_IN_VAIN: Final = "the disk did not finish in time"

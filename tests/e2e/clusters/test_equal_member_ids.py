@@ -15,6 +15,8 @@ from tests.support.faults.repairs import REBUILT, put_keys, start_cluster, trunc
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def try_both_roles(client):
     """Ask for a learner too many, and then for a voter. Return the ID; None if a new second began in between."""

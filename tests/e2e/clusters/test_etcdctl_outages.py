@@ -26,6 +26,8 @@ from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 INTERRUPTED = b"watch is interrupted (etcdserver: no leader); retrying\n"
 RESUMED = b"watch has resumed\n"
 

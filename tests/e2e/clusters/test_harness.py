@@ -15,6 +15,8 @@ from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
 from tests.support.small_disk import MIB
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def test_tls_and_a_password_hold_for_ours_and_the_real_one_and_after_a_restart(tmp_path):
     with start_etcd_cluster(

@@ -6,6 +6,8 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from etcdkit import Client, EtcdError
 from etcdkit.client.rpc import RpcClient
 from tests.e2e.followers import Follower
@@ -13,6 +15,8 @@ from tests.e2e.python_followers import FollowerThread
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow(order=5)
 
 PINGS: Final = ("--keepalive-time=200ms", "--keepalive-timeout=500ms")
 

@@ -27,6 +27,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 OURS = ours_binary("etcd")
 IN_USE = "has no effect, because the cluster has been in use; authentication is off"
 OTHER_PASSWORD = "root has another password"

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from etcdkit.pb import v3lock_pb2
 from tests.support.compat import queues
 from tests.support.compat.both import Client
 from tests.support.compat.queues import ask, granted, outcome, start, wait_keys
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 
 def test_a_lock_goes_round_the_members_and_outlives_one(tmp_path: Path) -> None:

@@ -1,8 +1,12 @@
 """Requests to peers wait for an election timeout. A long one must do no harm if a peer hangs."""
 
+import pytest
+
 from etcdkit.server.datadir.record import RecordFile
 from tests.support.faults.repairs import diverge, put_keys, start_cluster
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow(order=5)
 
 
 def test_a_store_that_differs_serves_no_client_while_the_comparison_waits(tmp_path):

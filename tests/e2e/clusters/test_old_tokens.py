@@ -13,6 +13,8 @@ from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 TTL_SECONDS = 3
 
 

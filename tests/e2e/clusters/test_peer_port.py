@@ -16,6 +16,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 class Site:
     """The users are root and app. Each has a certificate, and its name as its password."""

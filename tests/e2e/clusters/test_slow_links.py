@@ -5,11 +5,15 @@ import json
 import shutil
 from urllib.request import Request, urlopen
 
+import pytest
+
 from etcdkit.base.errors import EtcdError
 from tests.compare.cluster import LateLinks, running_links
 from tests.support.faults.links import STRANGER
 from tests.support.faults.repairs import INSTALLED, break_store, put_keys, start_cluster
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow(order=4)
 
 FLAGS = ["--heartbeat-interval=750", "--election-timeout=7500"]
 

@@ -13,6 +13,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 SHORT_LOG = ("--experimental-snapshot-catchup-entries=5",)
 PROGRAMS = {
     "ours": lambda: ours_binary("etcd"),

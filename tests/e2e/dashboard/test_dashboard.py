@@ -18,6 +18,8 @@ from tests.support.ours import ours_binary
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 
 def test_each_view(tmp_path: Path, browser: Browser) -> None:
     with start_etcd(tmp_path, binary=ours_binary("etcd")) as etcd, patient_client([etcd.endpoint]) as client:

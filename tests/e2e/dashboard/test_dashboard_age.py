@@ -9,6 +9,8 @@ from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 HEALTHY = "document.querySelector('.verdict.good')?.innerText === 'Healthy: tolerates 1 failure'"
 IS_GREY = "getComputedStyle(document.querySelector('main')).filter === 'grayscale(1)'"
 RAW_ERRORS = ("Failed to fetch", "deadline exceeded", "connection error", "desc =", "`")

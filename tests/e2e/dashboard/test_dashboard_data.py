@@ -16,6 +16,8 @@ from tests.support.machine import find_program, need
 from tests.support.ours import ours_binary
 from tests.support.patient_client import patient_client
 
+pytestmark = pytest.mark.slow(order=4)
+
 RELEASED_EXPORT = Path(__file__).with_name("dashboard_export.jsonl")
 EXPORTED = {b"/i/crlf": b"a=1\r\n", b"/i/empty": b"", b"/i/leased": b"x", b"/i/\xff\0": b"\0\xfe\xff"}
 

@@ -18,7 +18,7 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
-pytestmark = pytest.mark.needs("curl")
+pytestmark = [pytest.mark.slow(order=5), pytest.mark.needs("curl")]
 
 
 def ask(address: str, secret: str, *options: str) -> Any:

@@ -20,6 +20,8 @@ from tests.support.harness import EtcdProcess, free_port, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.medium(order=1)
+
 ROUNDS = int(os.environ.get("ETCDKIT_CRASH_ROUNDS", "30"))
 WRITERS = 4
 PUT, TXN = b"/etcdserverpb.KV/Put", b"/etcdserverpb.KV/Txn"

@@ -19,6 +19,8 @@ from tests.support.harness import EtcdProcess, free_port, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 MIB: Final = 1 << 20
 # The store then writes nothing while a test lasts: what fails is the log.
 STORE_AT_REST: Final = ("--backend-batch-interval=1h", "--backend-batch-limit=1000000")

@@ -12,6 +12,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.small_disk import MIB, small_disk
 from tests.support.syscall_filter import filtered
 
+pytestmark = pytest.mark.slow
+
 
 def start_with_wal_dir(folder, wal_dir):
     return start_etcd_cluster(folder, 1, binaries=[ours_binary("etcd")], flags=[f"--wal-dir={wal_dir}"])

@@ -13,6 +13,8 @@ from tests.support.machine import released_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 MIB = 1 << 20
 VALUE = b"x" * 500
 FLAGS = (f"--quota-backend-bytes={8 * MIB}", "--snapshot-count=20", "--experimental-snapshot-catchup-entries=5")

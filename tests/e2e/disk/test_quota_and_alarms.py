@@ -9,12 +9,16 @@ import http.client
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
+
 from etcdkit.base.errors import RESOURCE_EXHAUSTED
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.both import Client, Starter, run_restarting
 from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow(order=5)
 
 QUOTA_BYTES: Final = 4 * 1024 * 1024
 PUTS_MAX: Final = 200

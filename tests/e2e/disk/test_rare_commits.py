@@ -15,6 +15,8 @@ from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
+pytestmark = pytest.mark.slow
+
 HOURLY = "--backend-batch-interval=1h"
 MB = 1_000_000
 

@@ -25,6 +25,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.small_disk import MIB, small_disk
 from tests.support.storage.stored import read_consistent_index
 
+pytestmark = pytest.mark.slow(order=5)
+
 STORE_BYTES = 16 * MIB
 DISK_BYTES = 64_000_000 + 5 * STORE_BYTES
 SHARES = (0.2, 0.2, 0.8, 0.8, 1.5, 1.5)

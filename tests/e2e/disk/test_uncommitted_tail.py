@@ -21,6 +21,8 @@ from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 ROUNDS = int(os.environ.get("ETCDKIT_TAIL_ROUNDS", "1"))
 LOGS = os.environ.get("ETCDKIT_TAIL_LOGS")
 MB = 1_000_000

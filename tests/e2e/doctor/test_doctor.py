@@ -36,6 +36,8 @@ from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=2)
+
 # What holds for every cluster of a test, unless the test is about it.
 USUAL = "--skip=authentication"
 # On a busy machine these findings may be right, and they do not go away.
@@ -107,6 +109,7 @@ def executable(request):
     return "" if request.param == "ours" else str(go_etcd(request.param) / "etcd")
 
 
+@pytest.mark.full(cases=["3.6.17"])
 def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(executable, tmp_path, monkeypatch):
     with (
         EtcdCluster(executable=executable, root_password="secret") as cluster,
@@ -406,6 +409,7 @@ def test_a_member_that_never_started_and_flags_that_are_wrong():
         assert "there is no check 'nope'" in ctl(server, "doctor", "--skip=nope").stderr
 
 
+@pytest.mark.full(cases=["3.6.17"])
 def test_history_that_a_retention_keeps_is_no_finding(executable, monkeypatch):
     monkeypatch.setattr("etcdkit.admin.doctor.checks.OLD_REVISIONS_MAX", 0)
     for retention, expected in (("0", ["history"]), ("1h", [])):

@@ -4,6 +4,8 @@ import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
+import pytest
+
 from etcdkit import Client, admin
 from etcdkit.admin.doctor import diagnosis
 from etcdkit.testing import EtcdCluster, EtcdServer
@@ -16,6 +18,8 @@ from tests.support.harness import free_port
 from tests.support.harness_cluster import STEADY_FLAG, start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow
 
 ABOUT_MEMBERS = only("quorum", "commits", "agreement", "members")
 PATIENT_DIAL = f"--dial-timeout={PATIENCE_SECONDS}s"

@@ -13,6 +13,8 @@ import subprocess
 import urllib.request
 from dataclasses import replace
 
+import pytest
+
 from etcdkit import Client, admin
 from etcdkit.admin.doctor.checks import CHECKS
 from etcdkit.base.errors import EtcdError
@@ -27,6 +29,8 @@ from tests.support.faults.slow_disk import slow_disk
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
+
+pytestmark = pytest.mark.slow(order=5)
 
 
 def connect(served, **settings):

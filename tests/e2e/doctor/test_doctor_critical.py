@@ -34,6 +34,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import remove_member
 
+pytestmark = pytest.mark.slow(order=2)
+
 # Doctor waits this long for each member that is down. On a busy machine it is asked again.
 HASTY_SECONDS = 2
 

@@ -25,6 +25,8 @@ from tests.support.faults.slow_disk import hanging_disk
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 # The certificates of a test expire soon, and a busy machine is slow.
 USUAL = "--skip=certificates,syncs,leader-changes"
 QUICK = ("--dial-timeout=1s", "--command-timeout=2s")

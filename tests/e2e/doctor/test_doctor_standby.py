@@ -19,6 +19,8 @@ from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
+pytestmark = pytest.mark.slow
+
 STANDBY = only("standby")
 
 

@@ -23,6 +23,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.transport import wire
 from tests.support.transport.pair import IS_SERVER_ON_H2
 
+pytestmark = pytest.mark.slow(order=4)
+
 REPEATS = 30
 LEASE = 7
 # The Raft log keeps entries, and bounded caches keep tuples.

@@ -27,6 +27,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.transport import wire
 from tests.support.transport.secure import secure, settings_of
 
+pytestmark = pytest.mark.slow(order=4)
+
 OPEN_CALLS_MAX = 16_384
 MIB = 1 << 20
 # Without retries, grpcio cannot hide a refused call.

@@ -31,6 +31,8 @@ from tests.support.transport import wire
 from tests.support.transport.echo_server import RunningServer, running_server
 from tests.support.transport.pair import IS_SERVER_ON_H2
 
+pytestmark = pytest.mark.slow(order=4)
+
 MEMORY_BYTES_MAX = 64 << 20
 SILENCE_SECONDS = 1.0
 PROTOCOL_ERROR = 1

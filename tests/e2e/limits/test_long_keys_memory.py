@@ -2,11 +2,15 @@
 
 from contextlib import closing
 
+import pytest
+
 from etcdkit.client.rpc.request import watch_request
 from tests.soak.usage import MB, measure
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow(order=4)
 
 ROUNDS, KEYS, KEY_BYTES = 30, 20, 250_000
 

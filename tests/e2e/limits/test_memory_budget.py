@@ -20,6 +20,8 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client
 from tests.support.transport import wire
 
+pytestmark = pytest.mark.slow(order=4)
+
 MIB = 1 << 20
 RANGE = b"/etcdserverpb.KV/Range"
 LIST = pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString()

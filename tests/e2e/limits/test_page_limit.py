@@ -15,6 +15,8 @@ from etcdkit.pb.rpc_table import PAGE_BYTES_FIELD
 from etcdkit.testing import EtcdServer
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=4)
+
 SMALL_KEYS, LARGE_KEYS, LARGE_BYTES = 530, 40, 500_000
 
 

@@ -20,6 +20,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.patient_client import patient_client
 from tests.support.transport import wire
 
+pytestmark = pytest.mark.slow(order=5)
+
 VALUES: Final = 64
 VALUE_BYTES: Final = 1_000_000
 # Each would have a message or two of a megabyte in memory.

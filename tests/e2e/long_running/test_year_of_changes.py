@@ -36,6 +36,8 @@ from tests.support.hosts.discovery_host import MAKE_HOST, PREPARE, can_make_a_ho
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import REPOSITORY
 
+pytestmark = pytest.mark.slow(order=3)
+
 ACCESS = {"user": LOGIN, "ca": CA, "cert": CERT, "key": KEY}
 FILES = f"--cacert={CA} --cert={CERT} --key={KEY}"
 BY_NAME, BY_SRV = f"--endpoints={ANY_MEMBER}", f"--discovery-srv={DOMAIN}"

@@ -29,7 +29,7 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import REPOSITORY
 
-pytestmark = pytest.mark.needs("curl")
+pytestmark = [pytest.mark.slow(order=4), pytest.mark.needs("curl")]
 
 NEVER: Final = 3600
 

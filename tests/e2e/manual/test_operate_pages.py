@@ -15,6 +15,8 @@ from tests.support.manual.console import read_dialogue, type_commands
 from tests.support.ours import ours_binary
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 PAGES = ("authentication", "compatibility", "monitoring", "secure-cluster", "troubleshooting")
 
 

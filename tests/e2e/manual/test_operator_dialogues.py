@@ -36,6 +36,8 @@ from tests.support.machine import UNPACKED, need
 from tests.support.manual.console import read_dialogue
 from tests.support.ours import ours_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 # The last one is for what does not get as far as a cluster.
 HOSTS: Final = {
     "etcd01": ["192.168.10.5"],

@@ -21,7 +21,7 @@ from tests.support.manual.page_blocks import Block, blocks_without_test
 from tests.support.ours import ours_binary
 from tests.support.reference import REPOSITORY
 
-pytestmark = pytest.mark.needs("namespaces", "curl")
+pytestmark = [pytest.mark.slow(order=4), pytest.mark.needs("namespaces", "curl")]
 
 CLUSTER: Final = """
 ip link set lo up; ip address add 10.1.0.1/32 dev lo

@@ -13,6 +13,8 @@ from tests.support.manual.console import read_dialogue, type_commands
 from tests.support.ours import ours_binary
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 TUTORIAL = "docs/start/tutorial.md"
 DEFAULT_ENDPOINT = "127.0.0.1:2379"
 ENDS_WITH_A_DURATION = re.compile(r"took = .*$", re.MULTILINE)

@@ -12,7 +12,7 @@ from tests.support.memory_limit import memory_limit
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
-pytestmark = pytest.mark.needs("namespaces", "ip", "curl")
+pytestmark = [pytest.mark.slow(order=2), pytest.mark.needs("namespaces", "ip", "curl")]
 
 # For what the page does not show: upstream's starts much faster.
 CTL = reference_binary("etcdctl")

@@ -30,6 +30,8 @@ from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 # There are snapshots, and requests would be logged as slow where that is done.
 FLAGS: Final = (
     "--bcrypt-cost=4",

@@ -13,6 +13,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import REPOSITORY
 
+pytestmark = pytest.mark.slow(order=5)
+
 LIKE_MACOS = {"PYTHONPATH": str(Path(__file__).parent / "like_macos")}
 MINIMAL_PYTHON = {"PYTHONPATH": str(Path(__file__).parent / "minimal_python")}
 

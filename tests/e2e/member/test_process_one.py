@@ -11,7 +11,7 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
-pytestmark = pytest.mark.needs("namespaces", "ps", "lsof")
+pytestmark = [pytest.mark.slow(order=4), pytest.mark.needs("namespaces", "ps", "lsof")]
 
 
 @pytest.fixture(scope="module")

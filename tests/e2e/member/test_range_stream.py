@@ -25,6 +25,8 @@ from tests.support.patient_client import patient_async_client, patient_client
 from tests.support.reference import reference_binary
 from tests.support.transport import wire
 
+pytestmark = pytest.mark.slow(order=5)
+
 PATH: Final = b"/etcdserverpb.KV/RangeStream"
 VALUES: Final = 256
 VALUE_BYTES: Final = 256 * 1024

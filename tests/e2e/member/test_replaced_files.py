@@ -15,6 +15,8 @@ from tests.support.harness import clean_environment, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=4)
+
 ADVICE = "restart this member"
 RECORD = f"etcdkit-{RELEASE}.dist-info/RECORD"
 

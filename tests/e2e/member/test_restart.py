@@ -5,10 +5,14 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.both import Client, Starter, run_restarting
 from tests.support.compat.directories import State, look, write
 from tests.support.harness import EtcdProcess
+
+pytestmark = pytest.mark.slow
 
 LIVES: Final = 7
 MAX_SNAPSHOTS: Final = 3

@@ -16,6 +16,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.syscall_filter import CALLS, filtered
 
+pytestmark = pytest.mark.slow
+
 # The calls of systemd's group @resources that change a priority or a limit.
 RESOURCES = "setpriority setrlimit ioprio_set sched_setaffinity sched_setattr sched_setparam sched_setscheduler".split()
 # A member needs locks and shared mappings.
@@ -110,6 +112,7 @@ def test_an_emulated_stat_file_leaves_the_command_line(stat, monkeypatch):
     assert Path("/proc/self/cmdline").read_bytes() == before
 
 
+@pytest.mark.full
 def test_a_member_serves_under_qemu(tmp_path):
     if not (qemu := shutil.which(f"qemu-{platform.machine()}-static")):
         pytest.skip("needs Debian's qemu-user-static")

@@ -105,6 +105,7 @@ STAGES: Final = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stage", STAGES)
 def test_a_signal_while_it_starts(tmp_path: Path, stage: str) -> None:
     """The start is given up, whatever it has come to; the next one finds everything."""

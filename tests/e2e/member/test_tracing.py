@@ -18,6 +18,8 @@ from tests.support.harness import free_port, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 ALL = "--distributed-tracing-sampling-rate=1000000"
 
 

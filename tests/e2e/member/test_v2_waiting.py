@@ -11,10 +11,14 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
+
 from tests.e2e.member.test_range_stream import resident_bytes
 from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow(order=5)
 
 WAITING: Final = 10_000
 # 7.5 were measured; etcd 3.4 takes 29.

@@ -17,6 +17,8 @@ from tests.support.machine import find_program, need
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=5)
+
 # Returns the names of the attempts that have obtained the secret. "c2VjcmV0" is "secret", and "a2V5" is "key".
 ATTEMPTS = """async (member) => {
   const post = (path, fields, mode) => fetch(member + path, {method: "POST", body: JSON.stringify(fields), mode});

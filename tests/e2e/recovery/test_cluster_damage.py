@@ -30,6 +30,8 @@ from tests.support.faults.repairs import (
 )
 from tests.support.patience import wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 TRIALS = int(os.environ.get("ETCDKIT_DAMAGE_TRIALS", "3"))
 READY = "ready to serve client requests"
 KILL_POINTS = [

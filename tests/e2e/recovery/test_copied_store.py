@@ -20,6 +20,8 @@ from tests.support.faults.repairs import (
 from tests.support.machine import released_etcd
 from tests.support.ours import ours_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def run_v2(member, *words):
     program = member.binary.with_name("etcdctl")

@@ -40,6 +40,8 @@ from tests.support.harness import clean_environment, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=4)
+
 KEYS: Final = 1500
 Values = dict[bytes, bytes]
 

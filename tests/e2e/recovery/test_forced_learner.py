@@ -7,6 +7,8 @@ from tests.support.machine import released_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.mark.parametrize("was_forced_by", [None, "1.0.0"])
 def test_it_becomes_the_only_voter_with_its_data(tmp_path, was_forced_by):

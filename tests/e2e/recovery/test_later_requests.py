@@ -17,6 +17,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow
+
 DB = "member/snap/db"
 ALL_KEYS = {b"old", b"new", b"newer"}
 

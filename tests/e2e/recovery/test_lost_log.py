@@ -21,6 +21,8 @@ from tests.support.faults.repairs import (
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=3)
+
 EXISTING = "--initial-cluster-state=existing"
 GOES_ON = "goes on under its old ID"
 

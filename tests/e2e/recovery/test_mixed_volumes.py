@@ -15,6 +15,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.server.member_on_disk import IDENTITY, open_member
 
+pytestmark = pytest.mark.slow
+
 
 async def live(data_dir, wal_dir, puts=0):
     async with open_member(data_dir, wal_dir=str(wal_dir)) as member:

@@ -11,6 +11,8 @@ from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
 from tests.unit.base.disk.test_folders import USER, needs_root
 
+pytestmark = pytest.mark.slow
+
 
 @needs_root
 def test_root_keeps_the_owner_of_a_directory(tmp_path, monkeypatch):

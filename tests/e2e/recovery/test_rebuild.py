@@ -22,6 +22,8 @@ from tests.support.faults.repairs import (
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.small_disk import MIB
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def rebuild(member, *flags):
     truncate_store(member)

@@ -26,6 +26,8 @@ from tests.support.patience import wait_until
 from tests.support.server.members import shorten_logs
 from tests.support.server.repair_model import CORRUPT, FULL, SHORT, WRONG, Model, first_state, list_clusters
 
+pytestmark = pytest.mark.slow(order=5)
+
 PATHS = int(os.environ.get("ETCDKIT_MODEL_PATHS", "2"))
 
 

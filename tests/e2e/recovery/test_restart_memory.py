@@ -4,12 +4,16 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
+import pytest
+
 from etcdkit import Client
 from tests.support.faults.repairs import REBUILT, put_keys, store_of
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.machine import released_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow(order=5)
 
 MIB = 1 << 20
 PUTS = 200

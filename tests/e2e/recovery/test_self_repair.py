@@ -50,6 +50,8 @@ from tests.support.reference import reference_binary
 from tests.support.small_disk import MIB
 from tests.support.storage.stored import change_in_place, empty_key_in_place
 
+pytestmark = pytest.mark.slow(order=2)
+
 RESCUE = "etcdutl snapshot restore"
 
 

@@ -25,6 +25,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.storage.stored import change_in_place
 
+pytestmark = pytest.mark.slow(order=5)
+
 FIRST = int(os.environ.get("ETCDKIT_DAMAGE_FIRST", "0"))
 TRIALS = int(os.environ.get("ETCDKIT_DAMAGE_TRIALS", "10"))
 PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")

@@ -33,6 +33,7 @@ def test_own_scenario(path: Path) -> None:
     assert count > 0
 
 
+@pytest.mark.slow(order=5)
 @pytest.mark.parametrize("path", PUBLISHED or [None], ids=lambda path: path and path.stem)
 def test_published_scenario(path: Path | None) -> None:
     if path is None:

@@ -15,6 +15,8 @@ from etcdkit.testing import EtcdServer
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 class Saved(admin.AdminLog):
     def __init__(self):

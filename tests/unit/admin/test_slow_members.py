@@ -19,6 +19,8 @@ from etcdkit.testing import EtcdServer
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.unit.virtual_time import run_virtually
 
+pytestmark = pytest.mark.medium
+
 HOUR = 3600
 TIMEOUT_SECONDS = 5.0
 

@@ -14,6 +14,8 @@ from tests.unit.api import waiting_places as places
 from tests.unit.api.v3.auth_calls import TokenCall
 from tests.unit.api.waiting_worlds import KEY, ROUTES, RPCS, V2World, V3World, open_world
 
+pytestmark = pytest.mark.slow(order=3)
+
 
 def rpcs(words):
     """Return the requests of these methods or services, in all their forms."""

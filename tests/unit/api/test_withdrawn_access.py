@@ -25,6 +25,8 @@ from tests.unit.api import stream_clients as ways
 from tests.unit.api.v2.users import basic
 from tests.unit.api.waiting_worlds import NEW, OLD, V2World, V3World, open_world
 
+pytestmark = pytest.mark.slow(order=5)
+
 SECRET = b"LATER-SECRET"
 RANGE = {"key": b"s", "range_end": b"t"}
 # How a stream may end when its access is withdrawn.

@@ -12,6 +12,8 @@ from benchmarks.member import Contender
 from benchmarks.process import BenchError
 from benchmarks.scenario import CHECK_SECONDS_MAX, asking, revision_of
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def put(running: Cluster) -> None:
     with asking(running) as channel:

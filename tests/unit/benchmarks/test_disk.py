@@ -11,6 +11,8 @@ from benchmarks.runner import run_all
 from benchmarks.scenario import Workbench
 from tests.support.machine import go_etcd
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture
 def bench(tmp_path):
@@ -34,6 +36,7 @@ def test_a_volume_counts_only_its_own_writes(bench):
     assert not volume.exists()
 
 
+@pytest.mark.full
 def test_one_aged_store_serves_all_rounds_and_is_compacted_even_when_idle(bench, capsys):
     go_etcd("3.7.4")
     run = run_all(bench, catalogue.select(["disk-aged"]), 2, Contender.OURS)

@@ -15,6 +15,8 @@ from benchmarks.secured import with_client_certificates
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.machine import go_etcd
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(scope="module")
 def bench(tmp_path_factory):
@@ -22,6 +24,7 @@ def bench(tmp_path_factory):
     return Workbench(tmp_path_factory.mktemp("everyday"), quick=True)
 
 
+@pytest.mark.full
 def test_one_round_measures_both_clusters(bench):
     run = run_all(bench, catalogue.select(["everyday"]), 1)
 

@@ -13,6 +13,8 @@ from benchmarks.process import BenchError
 from benchmarks.runner import Result, Run
 from benchmarks.scenario import Sample, Workbench, asking
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def test_a_paused_leader_costs_an_election_timeout(tmp_path):
     (sample,) = Failover(fault=PAUSED, size=3).measure(Workbench(tmp_path), Contender.OURS).values()

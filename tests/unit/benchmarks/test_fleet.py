@@ -11,6 +11,8 @@ from benchmarks.secured import with_client_certificates
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.machine import go_etcd
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(scope="module")
 def bench(tmp_path_factory):
@@ -18,6 +20,7 @@ def bench(tmp_path_factory):
     return Workbench(tmp_path_factory.mktemp("fleet"), quick=True)
 
 
+@pytest.mark.full
 def test_a_small_fleet_keeps_its_leases_through_the_restarts(bench):
     samples = fleet.FleetRestarts().measure(bench, Contender.OURS)
 

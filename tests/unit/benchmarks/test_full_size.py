@@ -6,6 +6,8 @@ import subprocess
 import sys
 from types import SimpleNamespace
 
+import pytest
+
 from benchmarks.full_size import tables
 from benchmarks.full_size.objects import LARGEST_SCALES, Scale, pod_key
 from benchmarks.full_size.scenario import KubernetesStore
@@ -16,9 +18,12 @@ from benchmarks.runner import run_all
 from benchmarks.scenario import Workbench
 from etcdkit.pb.rpc_pb2 import NOSPACE, AlarmRequest
 
+pytestmark = pytest.mark.slow(order=5)
+
 TINY = Scale(name="tiny", pods=600, updates_per_second=30)
 
 
+@pytest.mark.full
 def test_every_step_has_its_figures(tmp_path):
     store = KubernetesStore(scale=TINY)
 

@@ -1,8 +1,12 @@
 """A real member accepts all that the scenarios for growth send."""
 
+import pytest
+
 from benchmarks.growth import GROWTH, Growth
 from benchmarks.member import Contender
 from benchmarks.scenario import Workbench
+
+pytestmark = [pytest.mark.slow(order=5), pytest.mark.full]
 
 
 def test_each_request_gets_a_figure(tmp_path):

@@ -14,6 +14,8 @@ import pytest
 from benchmarks.member import REPOSITORY
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow(order=4)
+
 
 def command(tmp_path: Path, *arguments: str) -> list[str]:
     return [sys.executable, "-m", "benchmarks", f"--dir={tmp_path}", *arguments]

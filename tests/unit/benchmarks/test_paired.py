@@ -17,6 +17,8 @@ from benchmarks.scenario import Sample, Workbench
 from benchmarks.starts import Starts
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow
+
 
 @dataclass(frozen=True, kw_only=True)
 class KnownCosts(H2loadWrites):

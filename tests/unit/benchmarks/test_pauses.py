@@ -10,6 +10,8 @@ from benchmarks import large, pauses
 from benchmarks.member import Contender
 from benchmarks.scenario import Workbench
 
+pytestmark = [pytest.mark.slow(order=5), pytest.mark.full]
+
 
 @pytest.mark.needs("h2load")
 def test_each_row_gets_a_figure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

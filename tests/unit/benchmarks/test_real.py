@@ -15,6 +15,8 @@ from benchmarks.real import LargeValues, Paced, WatchDelay
 from benchmarks.runner import Result, Run
 from benchmarks.scenario import Sample, Workbench
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.mark.needs("binding")
 def test_the_paced_load_is_what_the_docs_say():
@@ -30,6 +32,7 @@ def test_the_paced_load_is_what_the_docs_say():
     assert len({request.connection for request in measured}) == 60
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "scenario",
     [Paced(), LargeValues(kilobytes=1, keys=30_000, requests=500), WatchDelay(has_tls=True)],

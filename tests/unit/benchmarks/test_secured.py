@@ -15,6 +15,8 @@ from benchmarks.scenario import CHECK_SECONDS_MAX, asking, revision_of
 from benchmarks.secured import log_in, over_tls, with_jwt
 from etcdkit.base.errors import EtcdError
 
+pytestmark = pytest.mark.slow(order=5)
+
 CALLS = 50
 
 

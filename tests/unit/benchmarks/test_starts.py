@@ -9,7 +9,10 @@ from benchmarks.process import BenchError
 from benchmarks.scenario import Workbench
 from benchmarks.starts import Starts
 
+pytestmark = pytest.mark.slow(order=5)
 
+
+@pytest.mark.full
 def test_both_rows_get_a_figure(tmp_path):
     samples = Starts().measure(Workbench(tmp_path, quick=True), Contender.OURS)
 

@@ -8,12 +8,15 @@ from benchmarks.storms import STORMS, TOOL, Storm
 from benchmarks.tool_loads import TOOL_LOADS
 from tests.support.machine import need
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(autouse=True)
 def tool():
     need("benchmark", lambda: TOOL if TOOL.exists() else None)
 
 
+@pytest.mark.full
 def test_a_storm_gives_all_its_rows(tmp_path):
     samples = STORMS[0].measure(Workbench(tmp_path, quick=True), Contender.OURS)
 

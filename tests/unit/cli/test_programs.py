@@ -151,6 +151,7 @@ def test_all_commands_can_be_imported_with_protobuf_alone(run: Run) -> None:
     assert (done.returncode, done.stdout) == (0, ""), done.stderr
 
 
+@pytest.mark.slow
 def test_etcdctl_works_with_protobuf_alone(run: Run, member: EtcdProcess, tmp_path: Path) -> None:
     (tmp_path / "keys.jsonl").write_text('{"key": "Yw==", "value": "MQ=="}\n')
     code = "from etcdkit.cli.etcdctl.main import main; raise SystemExit(main())"

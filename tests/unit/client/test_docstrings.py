@@ -61,6 +61,7 @@ def test_each_exception_has_a_docstring() -> None:
     assert len(exceptions) > 70 and [each for each in exceptions if not each.__doc__] == []
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("half", ["", "Async"])
 def test_the_examples_run(
     half: str, etcd_server: EtcdServer, etcd: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

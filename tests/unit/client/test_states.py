@@ -15,6 +15,8 @@ from etcdkit import AsyncClient, LeaseLost, put
 from tests.support.client_halves import HALVES, beside, block, done, enter, in_thread, leave
 from tests.support.patience import PATIENCE_SECONDS, until
 
+pytestmark = pytest.mark.medium
+
 TTL = 600
 WORKS = "works"
 
@@ -256,6 +258,7 @@ def client(half, etcd_server, request):
     return HALVES[half](etcd_server.endpoint, namespace=f"{request.node.name}/", timeout=PATIENCE_SECONDS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", REFUSED, ids=lambda state: state.__name__)
 @pytest.mark.parametrize("name", OBJECTS)
 def test_it_works_or_says_what_to_do(client, half, name, state):

@@ -16,6 +16,8 @@ from tests.support.harness import free_port, read_page
 from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.embed.test_etcd import PUT, RANGE, channel_to, running
 
+pytestmark = pytest.mark.slow
+
 PUT_MESSAGE = rpc_pb2.PutRequest(key=b"k").SerializeToString()
 JSON_PUT = b'POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nContent-Length: 14\r\n\r\n{"key":"aw=="}'
 V2_PUT = b"PUT /v2/keys/k?value=v HTTP/1.1\r\nHost: localhost\r\n\r\n"

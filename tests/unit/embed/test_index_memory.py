@@ -45,6 +45,7 @@ def test_the_warning_begins_and_ends_once_for_each_growth(caplog, limit, expecte
     assert logged == expected
 
 
+@pytest.mark.slow(order=5)
 def test_a_member_reads_the_limit_of_its_cgroup(tmp_path):
     with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], memory_bytes=512 * MIB) as cluster:
         [member] = cluster.members

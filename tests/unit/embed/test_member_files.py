@@ -27,6 +27,8 @@ from tests.support.server.member_on_disk import IDENTITY
 from tests.support.server.running_server import make_config
 from tests.unit.log_lines import Lines, logger_with
 
+pytestmark = pytest.mark.slow
+
 AT = 40
 KEY = b"key"
 

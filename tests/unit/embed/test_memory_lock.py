@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.support.harness import start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
@@ -50,6 +52,7 @@ def test_memory_is_locked() -> None:
     assert int(found[1]) > 0 if found else "--experimental-memory-mlock: mlockall: " in told
 
 
+@pytest.mark.medium
 def test_the_flag_locks_the_memory_of_a_member(tmp_path: Path) -> None:
     try:
         running = start_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--experimental-memory-mlock"])

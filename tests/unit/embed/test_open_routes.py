@@ -5,6 +5,7 @@ import re
 from fnmatch import fnmatch
 from pathlib import Path
 
+import pytest
 from google.protobuf import json_format, message_factory
 from starlette.routing import Route
 from websockets.asyncio.client import connect
@@ -23,6 +24,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.patient_client import patient_async_client
 from tests.support.server.running_server import running_services
 from tests.unit.embed.test_services import served
+
+pytestmark = pytest.mark.medium
 
 PAGE = Path(__file__).parents[3] / "docs/deploy/security.md"
 NEEDS_LOGIN = re.compile(rb"user name is empty|permission denied|needs a valid token")
@@ -98,6 +101,7 @@ async def ask_grpc(address, spec):
         channel.close()
 
 
+@pytest.mark.slow
 def test_the_manual_lists_each_route_that_needs_no_login(tmp_path, monkeypatch):
     apps, add_dashboard = [], web.add_dashboard
     monkeypatch.setattr(web, "add_dashboard", lambda app, *rest: apps.append(app) or add_dashboard(app, *rest))

@@ -21,6 +21,8 @@ from tests.support.patience import wait_until
 from tests.unit.embed.test_etcd import config_in
 from tests.unit.log_lines import Lines, logger_with
 
+pytestmark = pytest.mark.medium
+
 
 def reports(lines):
     return [line for line in lines.lines if line["msg"] == "still starting"]

@@ -17,6 +17,8 @@ from tests.support.harness import free_port
 from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.embed.test_etcd import RANGE, channel_to, running
 
+pytestmark = pytest.mark.medium
+
 NAME = base64.b64encode(b"l").decode()
 GATEWAY_CALLS = {
     "lock/lock": {"name": NAME},
@@ -53,6 +55,7 @@ async def call_grpc(channel, name):
         return error.code, error.text
 
 
+@pytest.mark.slow(order=5)
 @pytest.mark.needs("curl")
 def test_each_call_is_answered_and_keeps_its_place(tmp_path):
     plain, secure = (f"127.0.0.1:{free_port()}" for _ in range(2))

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.support.event_loop import run
 from tests.support.server.running_server import running_services
 from tests.unit.embed.test_services import get, read, served
@@ -30,6 +32,7 @@ def test_a_start_imports_no_web_framework() -> None:
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout == "set()\n"
 
 
+@pytest.mark.medium
 def test_a_request_for_health_imports_neither_dashboard_nor_client() -> None:
     """Each member of a cluster gets HTTP/1.1 requests, so these imports stay in the memory of all."""
     code = "import sys, etcdkit.embed.web; print(*sys.modules)"

@@ -26,6 +26,8 @@ from tests.support.server.member_on_disk import open_member
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall
 from tests.unit.server.snapshot.test_send import FOLLOWER, HeldNetwork, Leader
 
+pytestmark = pytest.mark.slow
+
 LEASE = 7
 # The log has the founding entry, the leader's first one, a learner, the version, a lease, and then puts.
 HELD_AT = 10

@@ -30,6 +30,7 @@ SIGNS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("trouble", TROUBLES)
 def test_each_trouble_comes_and_goes(trouble: str) -> None:
     cluster = make_cluster(replace(CALM, troubles=(trouble,), trouble_seconds=0.5))

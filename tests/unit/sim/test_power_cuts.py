@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import random
 
+import pytest
+
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.storage.wal import WalBatch
 from sim.faults.planted import NO_FAULTS
 from sim.world.disk import Disk, fresh_disk
 from sim.world.wal import VirtualWal
+
+pytestmark = pytest.mark.medium
 
 HISTORIES = 200
 WRITES = 40
@@ -34,6 +38,7 @@ def encode_some(wal: VirtualWal, rng: random.Random, state: State, term: int) ->
     return wal.encode(new, HardState(term, 1, commit)), [*states, (entries, commit)]
 
 
+@pytest.mark.slow
 def test_what_was_synced_is_found_after_any_power_cut() -> None:
     for seed in range(HISTORIES):
         rng = random.Random(seed)

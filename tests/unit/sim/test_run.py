@@ -39,6 +39,7 @@ def test_waiting_for_ever_is_a_fault() -> None:
         run._wait("nothing", lambda: False)
 
 
+@pytest.mark.slow
 def test_a_cluster_that_cannot_heal_is_a_fault(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(SimulatedCluster, "leader", lambda self: None)
     assert run_seed(1, settings=SHORT).fault == "no leader within 30 s of peace"

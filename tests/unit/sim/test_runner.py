@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from sim.runner import run_seeds
+
+pytestmark = pytest.mark.slow
 
 
 def test_two_processes_find_what_one_finds() -> None:

@@ -32,6 +32,7 @@ from tests.unit.storage.backend.jobs.defragmenting import poll_until
 STORE_BYTES = 8 * MIB
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_native", [False, True])
 def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path, monkeypatch, is_native):
     backend = Backend.open(tmp_path)
@@ -114,6 +115,7 @@ def rewrite(backend, size):
     backend.flush()
 
 
+@pytest.mark.slow(order=5)
 def test_a_slow_reader_gets_all_from_a_nearly_full_disk(tmp_path, monkeypatch):
     with small_disk(tmp_path / "disk", 4 * STORE_BYTES) as disk, store_on(disk) as backend:
         for share in (0.2, 0.2, 0.8, 0.8, 1.5, 1.5):
@@ -125,6 +127,7 @@ def test_a_slow_reader_gets_all_from_a_nearly_full_disk(tmp_path, monkeypatch):
             assert save_stream(job, tmp_path / "db").stat().st_size > STORE_BYTES
 
 
+@pytest.mark.slow(order=5)
 @pytest.mark.parametrize("is_spooled", [False, True])
 def test_a_stalled_export_ends_before_the_store_fills_the_disk(tmp_path, monkeypatch, is_spooled):
     size = 3 * RESERVE_BYTES if is_spooled else 2 * STORE_BYTES

@@ -11,6 +11,8 @@ from etcdkit import AsyncClient, Client, Closed
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import factories
 
+pytestmark = pytest.mark.medium
+
 small_server = factories.etcd_server(flags=["--max-request-bytes=1000"], scope="module")
 small_etcd = factories.etcd("small_server")
 small_async_etcd = factories.async_etcd("small_server")
@@ -74,6 +76,7 @@ def test_next(etcd):
 """
 
 
+@pytest.mark.slow
 def test_only_the_registration_of_a_wider_fixture_returns_in_the_next_test(tmp_path):
     (tmp_path / "test_it.py").write_text(LEFT_OPEN)
     result = subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=tmp_path, capture_output=True, text=True)

@@ -64,6 +64,7 @@ def test_it_is_empty(etcd, etcd_server, worker_id, number):
 """
 
 
+@pytest.mark.slow
 def test_workers_share_a_running_etcd(tmp_path: Path, etcd_server: EtcdServer, etcd: Client) -> None:
     done = run_pytest(tmp_path, SHARED, f"--etcd-endpoints={etcd_server.endpoint}", "--numprocesses=2", "--dist=each")
 
@@ -139,6 +140,7 @@ def hide(folder: Path, library: str) -> None:
     (folder / "conftest.py").write_text(f"import sys; sys.modules[{library!r}] = None")
 
 
+@pytest.mark.slow
 def test_one_line_says_what_to_install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     hide(tmp_path, "lmdb")
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -151,6 +153,7 @@ def test_one_line_says_what_to_install(tmp_path: Path, monkeypatch: pytest.Monke
     assert "lmdb" not in done.stdout
 
 
+@pytest.mark.slow
 def test_without_the_libraries_the_first_working_etcd_on_the_path_runs(tmp_path, monkeypatch):
     hide(tmp_path, "lmdb")
     folders = {"fails": "#!/bin/sh\nexit 1", "other": "#!/bin/sh\necho hello", "broken": "#!/nonexistent"}
@@ -191,6 +194,7 @@ def test_a_project_may_replace_a_library_with_a_stub(tmp_path):
     assert "1 passed" in done.stdout, done.stdout
 
 
+@pytest.mark.slow
 def test_with_the_libraries_the_path_does_not_matter(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(reference_binary("etcd").parent))
 
@@ -232,6 +236,7 @@ def test_fails_without_one():
 """
 
 
+@pytest.mark.slow
 def test_own_clients_reach_the_server_and_a_failure_shows_its_log(tmp_path: Path) -> None:
     done = run_pytest(tmp_path, OWN_CLIENT)
 

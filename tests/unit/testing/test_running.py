@@ -8,6 +8,8 @@ from etcdkit import Client
 from etcdkit.testing import EtcdServer
 from etcdkit.testing.running import NotEmpty, RunningEtcd
 
+pytestmark = pytest.mark.medium
+
 
 def test_it_must_be_empty_because_tests_delete_everything(etcd_server: EtcdServer, etcd: Client) -> None:
     with RunningEtcd([etcd_server.endpoint]) as running:

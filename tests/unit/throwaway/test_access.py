@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+import pytest
+
 from etcdkit import Client
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdServer
+
+pytestmark = pytest.mark.medium
 
 
 def test_a_lease_expires_when_the_test_says_so(etcd_server: EtcdServer, etcd: Client) -> None:

@@ -10,6 +10,8 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow
+
 
 def test_the_others_go_on_whatever_happens_to_one(etcd_cluster: EtcdCluster) -> None:
     cluster = etcd_cluster

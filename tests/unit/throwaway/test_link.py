@@ -8,6 +8,8 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdServer, Link
 from tests.support.patient_client import patient_client
 
+pytestmark = pytest.mark.medium
+
 
 def test_a_client_behind_a_cut_link_hears_nothing(etcd_server: EtcdServer) -> None:
     with Link(etcd_server.endpoint) as link, patient_client([link.endpoint]) as client:

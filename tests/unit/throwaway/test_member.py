@@ -24,6 +24,7 @@ def test_a_member_that_ends_shows_its_log(tmp_path: Path) -> None:
         member.wait_ready()
 
 
+@pytest.mark.medium
 def test_an_answer_of_another_member_does_not_count(tmp_path: Path, etcd_server: EtcdServer) -> None:
     """Two test runs may find the same free port at the same time."""
     member = EtcdMember(Program(), tmp_path, "a")

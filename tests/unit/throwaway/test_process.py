@@ -60,6 +60,7 @@ os.kill(os.getpid(), signal.SIGKILL)
 """
 
 
+@pytest.mark.slow
 def test_no_process_outlives_the_tests() -> None:
     """However they end."""
     tests = subprocess.run(

@@ -20,6 +20,8 @@ from etcdkit.throwaway.ports import HOST, free_port
 from etcdkit.throwaway.served import NotInstalled
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.medium
+
 
 @pytest.fixture
 def taken_port() -> Iterator[int]:

@@ -13,6 +13,8 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdServer
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.medium
+
 
 def test_a_killed_server_comes_back_with_its_data(etcd_server: EtcdServer, etcd: Client) -> None:
     etcd.rpc.kv.put(b"a", b"1")
@@ -32,6 +34,7 @@ def test_a_paused_server_answers_later(etcd_server: EtcdServer, etcd: Client) ->
     assert etcd.rpc.kv.get(b"a").kvs[0].value == b"1"
 
 
+@pytest.mark.slow
 def test_tls_and_a_password_protect_a_server() -> None:
     with EtcdServer(tls=True, root_password="secret", flags=["--max-txn-ops=1"]) as server:
         with server.client() as client:

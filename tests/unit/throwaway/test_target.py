@@ -4,7 +4,11 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from etcdkit.testing import EtcdServer
+
+pytestmark = pytest.mark.medium
 
 
 def test_both_clients_reach_the_server(etcd_server: EtcdServer) -> None:

@@ -78,6 +78,7 @@ def test_messages_of_all_sizes_come_through(size: int, http2: str) -> None:
         assert pair.client.held_bytes == 0
 
 
+@pytest.mark.slow
 def test_many_large_uploads_take_turns_and_all_end() -> None:
     pair = Pair(unary=echo)
     calls = [pair.start(bytes([i]) * 2_000_000) for i in range(40)]
@@ -111,6 +112,7 @@ def test_uploads_wait_at_the_client_and_do_not_block_a_stream():
     assert server.messages[1:] == [b"keep-alive"] * 200
 
 
+@pytest.mark.slow(order=5)
 def test_more_uploads_than_the_server_may_hold_all_end():
     pair = Pair(unary=lambda call: call.respond(b"%d" % len(call.message)), budget_bytes=16 << 20)
     sizes = [70_000, 70_000, 70_000, 5_000, 20_000] * (100 if IS_SERVER_ON_H2 else 500)
@@ -161,6 +163,7 @@ def test_cancelled_call_takes_its_answer_silently_and_frees_its_slot() -> None:
     assert pair.methods[b"/s/Unary"].handled == {1: 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_ended", [False, True], ids=["open", "the reset crosses its end"])
 def test_answered_streams_may_be_reset_without_limit(has_ended: bool, http2: str, few_resets) -> None:
     """Go's client ends each KeepAliveOnce and each watch like this. 6,000 is beyond nghttp2's own limit, too."""

@@ -17,6 +17,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.api.ops.pprof_reader import read_profile
 
+pytestmark = pytest.mark.slow(order=4)
+
 SECONDS_MAX = PATIENCE_SECONDS
 
 
@@ -126,6 +128,7 @@ def test_without_the_flag(tmp_path: Path, flag: str, status: int) -> None:
         assert get(f"{running.client_url}/debug/pprof/cmdline")[0] == status
 
 
+@pytest.mark.full
 def test_the_heap_when_tracemalloc_is_on(tmp_path: Path) -> None:
     ours, variables = ours_binary("etcd"), {"PYTHONTRACEMALLOC": "3"}
     with start_etcd(tmp_path, binary=ours, flags=["--enable-pprof"], environment=variables) as running:

@@ -280,6 +280,7 @@ def test_v2(tmp_path):
     assert json.loads(lines[4]["record"])["user"] == "root"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_stopped", [False, True])
 def test_a_write_whose_client_has_gone(tmp_path, is_stopped):
     """The hash of a password is what the test can hold up."""
@@ -343,6 +344,7 @@ def test_a_member_does_not_start_without_its_audit_log(tmp_path):
         run(scenario())
 
 
+@pytest.mark.slow
 def test_a_revocation_and_an_expiry_name_their_keys(tmp_path):
     async def scenario(member):
         for lease, ttl, count in ((1, 600, 2), (2, 600, LEASE_KEYS_MAX + 1), (3, 1, 1)):

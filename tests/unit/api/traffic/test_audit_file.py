@@ -122,6 +122,7 @@ def test_standard_output_may_be_a_socket_as_with_systemd_or_a_file_that_the_log_
         assert ours.recv(12, socket.MSG_WAITALL) == (tmp_path / "out").read_bytes() == b"audit\nother\n"
 
 
+@pytest.mark.slow
 def test_a_stuck_disk_costs_counted_lines_and_does_not_hold_up_the_stop(tmp_path):
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)

@@ -216,6 +216,7 @@ def test_single_keys_are_served_while_a_list_is_paid_for(tmp_path):
     assert run(scenario()) == ["", "", TOO_MANY, TOO_MANY, TOO_MANY]
 
 
+@pytest.mark.slow
 def test_watches_above_the_limit_are_delayed_in_their_order(tmp_path):
     async def scenario():
         async with running_member(tmp_path, client_limit_requests=20) as member:

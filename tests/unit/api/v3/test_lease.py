@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from etcdkit.pb.rpc_pb2 import (
     LeaseGrantRequest,
     LeaseGrantResponse,
@@ -97,6 +99,7 @@ def test_all_leases(tmp_path: Path) -> None:
     run(scenario())
 
 
+@pytest.mark.slow
 def test_only_the_leader_knows_time_so_it_is_waited_for(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_api(tmp_path, elect=False) as api:

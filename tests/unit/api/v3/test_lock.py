@@ -82,6 +82,7 @@ async def campaign(api, lease):
     await api.local.unary(b"/v3electionpb.Election/Campaign", request, FakeCall())
 
 
+@pytest.mark.slow(order=5)
 @pytest.mark.parametrize("enter", [lock, campaign])
 @pytest.mark.parametrize("is_held", [True, False])
 def test_late_clean_ups_delete_the_key_unless_it_holds_the_lock(tmp_path, enter, is_held):

@@ -32,6 +32,7 @@ def nest(level):
     return field(2, field(4, level))
 
 
+@pytest.mark.medium
 def test_the_log_has_the_canonical_encoding_of_each_request(tmp_path):
     rng = random.Random(1)
 

@@ -14,6 +14,8 @@ from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.test_maintenance import put
 from tests.unit.api.v3.unary_call import open_api
 
+pytestmark = pytest.mark.slow(order=3)
+
 STORE_MIB = 8
 ENOUGH_MIB = STORE_MIB + 256 + 3
 SHORT_MIB = STORE_MIB + 256 - 3

@@ -16,6 +16,8 @@ from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.test_watch import create, fill_all, hear
 from tests.unit.api.v3.test_watch import server as server
 
+pytestmark = pytest.mark.slow
+
 # A revision is large by its previous values, or by the number of its changes.
 both_kinds = pytest.mark.parametrize("count", [16, SLICE_KVS + 1])
 

@@ -22,6 +22,8 @@ from tests.unit.api.v3.test_watch import Turns, cancel, create
 from tests.unit.api.v3.test_watch_large_revisions import make_gateway_call
 from tests.unit.state.watch.fakes import FakeStore
 
+pytestmark = pytest.mark.slow
+
 KEYS = [bytes([letter]) for letter in b"abcdefghijkl"]
 
 

@@ -48,6 +48,7 @@ def test_without_a_note_nothing_is_said(tmp_path: Path, capsys: pytest.CaptureFi
     assert capsys.readouterr() == ("", "")
 
 
+@pytest.mark.slow
 def test_member_and_simulator_warn_and_etcdctl_does_not(tmp_path: Path) -> None:
     (tmp_path / "src").symlink_to(REPOSITORY / "src")
     (tmp_path / NOTE).parent.mkdir()

@@ -41,6 +41,7 @@ def test_no_value_means_3_5():
     assert read_behavior({}) is read_behavior({"ETCDCTL_BEHAVE_AS": ""}) is V3_5
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("program", ["etcdctl", "etcdutl"])
 def test_both_programs_read_the_variable(program):
     assert run(program, "version", ETCDCTL_BEHAVE_AS="3.7").stdout.endswith(f"{V3_7.version}\nAPI version: 3.7\n")
@@ -109,6 +110,7 @@ def test_the_default_of_the_timeout(words, behavior, seconds):
     assert OfflineSession(flags, behavior).lock_seconds == seconds
 
 
+@pytest.mark.medium
 def test_a_token_instead_of_a_password(etcd_server, etcd):
     endpoints = [f"--endpoints={etcd_server.endpoint}", "--command-timeout=60s"]
     with RpcClient([etcd_server.endpoint], command_timeout=PATIENCE_SECONDS) as client:
@@ -130,6 +132,7 @@ def test_a_token_instead_of_a_password(etcd_server, etcd):
             destination.kv.get(b"a", timeout=PATIENCE_SECONDS)
 
 
+@pytest.mark.medium
 def test_a_stream_from_a_silent_server_ends_at_the_timeout():
     with socket.create_server(("127.0.0.1", 0)) as silent:
         endpoints = f"--endpoints=127.0.0.1:{silent.getsockname()[1]}"

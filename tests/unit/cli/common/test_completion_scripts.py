@@ -56,6 +56,7 @@ class Terminal:
         os.close(self._keys)
 
 
+@pytest.mark.medium
 def test_bash_completes_commands_flags_and_file_names(tmp_path: Path) -> None:
     (tmp_path / "some_file").touch()
     (tmp_path / "etcdkit").mkdir()

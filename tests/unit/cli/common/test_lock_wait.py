@@ -18,6 +18,7 @@ def test_a_free_file_is_no_wait(tmp_path: Path) -> None:
         wait_unlocked(str(tmp_path / "missing"), on_wait=lambda: None)
 
 
+@pytest.mark.slow
 def test_a_long_wait_is_told_and_ends_with_the_lock(tmp_path: Path) -> None:
     path = tmp_path / "db"
     told: list[str] = []

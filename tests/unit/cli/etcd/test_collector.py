@@ -29,6 +29,7 @@ def test_what_exists_after_the_start_is_never_walked_again(used, thresholds, mon
     assert done.stdout == f"True {thresholds}\n"
 
 
+@pytest.mark.medium
 def test_the_imports_of_the_program_are_frozen_and_the_collector_runs_after_them() -> None:
     script = """
 import atexit, gc

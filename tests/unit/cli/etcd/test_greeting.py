@@ -45,6 +45,7 @@ def test_the_commands_have_the_flags_that_the_member_requires(url, settings, fla
     ]
 
 
+@pytest.mark.medium
 def test_on_a_terminal_the_lines_follow_the_log_and_stay_out_of_its_file(tmp_path):
     screen, terminal = pty.openpty()
     flags = ["--listen-client-urls=http://127.0.0.1:0", "--listen-peer-urls=http://127.0.0.1:0"]

@@ -24,6 +24,8 @@ from tests.support.certificates import Authority
 from tests.support.harness import clean_environment, free_port
 from tests.support.patience import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.slow
+
 READY = "ready to serve client requests"
 
 

@@ -17,6 +17,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.medium
+
 # All others end or stop Go's etcd, too. Its runtime reserves the real-time signals up to 34.
 NAMES = "USR1 USR2 PIPE ALRM CHLD CONT URG XCPU XFSZ VTALRM PROF WINCH IO PWR RTMAX"
 HARMLESS = [signal.Signals[f"SIG{name}"] for name in NAMES.split()]
@@ -30,6 +32,7 @@ def serving(command, folder):
         yield member, variables["ETCD_LISTEN_CLIENT_URLS"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("find", [ours_binary, reference_binary], ids=["ours", "real"])
 def test_only_some_signals_end_a_member(find, tmp_path):
     with serving([str(find("etcd"))], tmp_path) as (member, url):

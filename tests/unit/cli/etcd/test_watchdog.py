@@ -88,6 +88,7 @@ uvloop.run(main())
 """
 
 
+@pytest.mark.medium
 def test_the_log_names_the_code_that_kept_the_loop() -> None:
     done = subprocess.run(
         [sys.executable, "-c", SCRIPT], cwd=REPOSITORY, capture_output=True, check=True, timeout=PATIENCE_SECONDS

@@ -38,6 +38,7 @@ def test_get_brings_in_only_what_it_needs() -> None:
     assert not {name for name in modules if name.startswith(("etcdkit.server", "etcdkit.state", "etcdkit.storage"))}
 
 
+@pytest.mark.medium
 @pytest.mark.needs("binding")  # h2 imports logging
 def test_a_get_from_an_ip_address_imports_nothing_for_names_or_tls() -> None:
     with EtcdServer() as server:
@@ -73,6 +74,7 @@ def etcdctl(line: str, folder: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "text"),
     [
@@ -105,6 +107,7 @@ def test_a_key_with_a_password_is_named(tmp_path: Path) -> None:
     assert done.stderr == f"Error: tls: failed to parse private key: {files.key} is protected by a password\n"
 
 
+@pytest.mark.medium
 def test_a_port_alone_and_the_size_of_requests(etcd_server: EtcdServer, etcd: Client, tmp_path: Path) -> None:
     endpoints = f"--endpoints=no-port,:{etcd_server.endpoint.partition(':')[2]}"
 
@@ -113,6 +116,7 @@ def test_a_port_alone_and_the_size_of_requests(etcd_server: EtcdServer, etcd: Cl
     assert etcd.get("a").text == "1"
 
 
+@pytest.mark.medium
 def test_a_folder_as_the_target_of_a_snapshot(etcd_server: EtcdServer, tmp_path: Path) -> None:
     (tmp_path / "backups").mkdir()
 

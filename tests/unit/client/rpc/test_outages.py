@@ -32,6 +32,8 @@ from tests.support.patience import PATIENCE_SECONDS, until
 from tests.support.transport import wire
 from tests.unit.transport.grpc.silent_server import silent_server
 
+pytestmark = pytest.mark.slow
+
 SILENCE = "silence"
 
 

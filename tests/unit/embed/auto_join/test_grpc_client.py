@@ -11,6 +11,8 @@ from tests.support.event_loop import run
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 
+pytestmark = pytest.mark.medium
+
 WITH_TLS = (
     {"auto_join_trusted_ca_file": "ca"},
     {"auto_join_cert_file": "cert"},

@@ -360,6 +360,7 @@ def test_a_volume_that_returns_after_a_new_founding_is_refused_and_both_sides_wa
     assert sorted(number for number, step in site.steps if "two clusters" in step) == [1, 2, 3]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("listed", "new_token", "callers_flag", "stops"),
     [

@@ -32,6 +32,7 @@ def repair(wal, index, term, donor_term):
     return [entry.index for entry in log.entries], log.hard_state
 
 
+@pytest.mark.slow(order=5)
 @pytest.mark.parametrize(
     ("snapshot", "kept", "state"),
     [
@@ -47,6 +48,7 @@ def test_the_log_after_a_repair(wal, snapshot, kept, state):
     assert repair(wal, *snapshot) == (kept, HardState(*state))
 
 
+@pytest.mark.slow(order=5)
 @pytest.mark.parametrize(("index", "term"), [(4, 3), (3, 1), (2, 5), (9, 1)])
 def test_another_history_is_refused(wal, index, term):
     with pytest.raises(Unusable, match="another history"):

@@ -144,6 +144,7 @@ child_process.Parent.answer = answer
 """
 
 
+@pytest.mark.medium
 def test_a_donor_shows_work_until_its_export_hangs(tmp_path, monkeypatch):
     (tmp_path / "sitecustomize.py").write_text(SLOW_CHILD)
     (tmp_path / "busy").touch()

@@ -23,6 +23,8 @@ from tests.support.patience import PATIENCE_SECONDS
 from tests.support.transport.wire import connect, read_to_end, read_until
 from tests.unit.log_lines import Lines, logger_with
 
+pytestmark = pytest.mark.medium
+
 FLAGS = (
     "--max-txn-ops=2",
     "--max-request-bytes=1000",
@@ -111,6 +113,7 @@ def ask_gateway(running: EtcdProcess) -> int:
             return error.code
 
 
+@pytest.mark.slow
 def test_a_silent_connection_is_pinged_and_given_up(member: EtcdProcess) -> None:
     with connect(port_of(member)) as sock:
         read_until(sock, PING)

@@ -25,6 +25,7 @@ def test_members_take_turns_and_a_dead_one_is_left_out() -> None:
     asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_a_member_that_comes_back_is_used_again() -> None:
     async def run() -> None:
         port = free_port()

@@ -102,6 +102,7 @@ def test_members_are_reached_with_the_files_of_the_moment(tmp_path: Path) -> Non
     asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_the_given_endpoints_are_asked_when_all_known_members_are_gone(monkeypatch):
     listing = method.CLUSTER_MEMBER_LIST.path
     monkeypatch.setattr("tests.unit.proxy.grpc.scripted_member.UNARY", (*UNARY, listing))
@@ -118,6 +119,7 @@ def test_the_given_endpoints_are_asked_when_all_known_members_are_gone(monkeypat
     asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_member_list_health_check_and_registration_follow_the_members(monkeypatch):
     listing, grant = method.CLUSTER_MEMBER_LIST.path, method.LEASE_GRANT.path
     monkeypatch.setattr("tests.unit.proxy.grpc.scripted_member.UNARY", (*UNARY, listing, grant))

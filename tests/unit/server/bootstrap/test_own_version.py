@@ -19,6 +19,8 @@ from etcdkit.storage.schema import buckets, meta, records
 from tests.support.event_loop import run, until
 from tests.support.server.running_server import PEER_URL, running_server
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def start(folder, action=None, **settings):
     """Run the member once; return what `action` returns, else its own, cluster and stored version."""

@@ -22,6 +22,8 @@ from etcdkit.storage.backend import Backend
 from tests.support.server.members import SAME_MEMBER, follow, read_keys, serve, utl
 from tests.support.storage.stored import change_in_place, open_migrated, write_schema
 
+pytestmark = pytest.mark.slow(order=4)
+
 KEYS = ["first", "second", "third"]
 
 

@@ -29,6 +29,8 @@ from tests.released.archives import Archives
 from tests.support.server.members import files_of, follow, read_keys, serve, shorten_logs, utl
 from tests.support.small_disk import MIB, small_disk
 
+pytestmark = pytest.mark.slow(order=4)
+
 RELEASES = ("0.3.0", "0.4.0")
 KILLED_AT_A_STEP = """
 import logging, os, sys

@@ -10,6 +10,8 @@ from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.repairs import RepairStep
 from tests.support.server.repair_model import Model, first_state, list_clusters
 
+pytestmark = pytest.mark.slow(order=5)
+
 FAULTS_AMONG_FIVE = int(os.environ.get("ETCDKIT_MODEL_FAULTS", "1"))
 MANUAL = Path(__file__).parents[4] / "docs/operate/self-repair.md"
 

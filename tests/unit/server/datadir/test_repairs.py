@@ -16,6 +16,8 @@ from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.server.repair.rescue import rescue
 from tests.support.server.members import follow, serve, utl
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture
 def data_dir(tmp_path):

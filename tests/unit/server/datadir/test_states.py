@@ -20,6 +20,8 @@ from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.repair.rescue import rescue
 from tests.support.server.members import SAME_MEMBER, files_of, follow, read_keys, serve, shorten_logs, utl
 
+pytestmark = [pytest.mark.slow(order=4), pytest.mark.sample]
+
 OLDER = [f"old{number}" for number in range(5)]
 KEYS = {
     "older": OLDER,

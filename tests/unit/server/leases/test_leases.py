@@ -135,6 +135,7 @@ def test_after_the_stop_nothing_more_is_proposed(tmp_path: Path) -> None:
     run(scenario())
 
 
+@pytest.mark.slow
 def test_a_leader_that_was_paused_asks_a_quorum_before_it_revokes(tmp_path: Path) -> None:
     """etcd issue 15247: another member may lead by now, and the leases may have been renewed there."""
 

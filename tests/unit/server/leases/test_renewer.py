@@ -207,6 +207,7 @@ def test_a_leader_that_nobody_confirms_promises_nothing(tmp_path: Path) -> None:
     run(scenario())
 
 
+@pytest.mark.slow
 def test_a_lease_is_not_missed_while_its_grant_waits_to_be_applied(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_fixture(tmp_path) as fixture:

@@ -9,6 +9,8 @@ import pytest
 from sim.workloads.requests import Put
 from tests.unit.sim.worlds import CALM, CLUSTERS, Asker, make_cluster, wait_for_leader
 
+pytestmark = pytest.mark.slow
+
 # Syncs take 5 ms.
 SLOW = 20.0
 LIMIT_SECONDS = 0.03

@@ -96,6 +96,7 @@ def test_a_silent_member_refuses_if_it_last_published_itself_as_3_6(tmp_path):
     run(scenario())
 
 
+@pytest.mark.slow
 def test_a_request_waits_for_the_first_answer_but_not_for_ever(tmp_path):
     async def scenario():
         async with beside_another(tmp_path) as (member, versions):

@@ -184,6 +184,7 @@ def promote(url: str, timeout_seconds: float = LONG_SECONDS) -> PromotionForward
     return PromotionForwarding(view, fetch, clock=loop.time, timeout_seconds=timeout_seconds)
 
 
+@pytest.mark.slow
 def test_a_promotion_passes_a_url_that_drops_packets_and_is_sent_once():
     peer = Peer(Response("[]"))
 
@@ -228,6 +229,7 @@ def test_its_refusals_are_final(answer: Response, error: type[EtcdError]) -> Non
     assert len(peer.requests) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("answer", [Response("", 500), Response("x"), Response("{}"), Response("[1]")])
 def test_other_answers_are_asked_for_again_until_the_time_is_over(answer: Response) -> None:
     peer = Peer(answer)

@@ -116,6 +116,7 @@ def test_a_role_that_had_no_checksum_is_not_called_complete(is_migrated, tmp_pat
     assert "users, roles and leases" in report and "Nothing is missing" not in report
 
 
+@pytest.mark.slow(order=5)
 @pytest.mark.parametrize("began_empty", [False, True])
 def test_a_log_alone_is_complete_only_if_it_began_without_keys(began_empty, tmp_path):
     write_member(tmp_path, [add_member(1, 1), entry(2, put=rpc_pb2.PutRequest(key=b"key"))])

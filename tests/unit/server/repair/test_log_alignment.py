@@ -3,6 +3,8 @@
 import shutil
 from pathlib import Path
 
+import pytest
+
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.database_state import find_states
 from etcdkit.server.repair.log_alignment import LogAlignment
@@ -10,6 +12,7 @@ from etcdkit.server.repair.log_remains import read_remains
 from tests.support.server.members import serve, utl
 
 
+@pytest.mark.slow(order=5)
 def test_restored_revisions_do_not_count_although_the_log_looks_complete(tmp_path: Path) -> None:
     """0.3.0 left no sign in the log if only the `db` of a restore was put in place."""
     data_dir = DataDir(tmp_path / "data")

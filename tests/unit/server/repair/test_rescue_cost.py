@@ -2,8 +2,12 @@
 
 import sys
 
+import pytest
+
 from tests.support.server.short_log import look, write_member
 from tests.support.storage.stored import change_in_place
+
+pytestmark = pytest.mark.slow
 
 
 def count_calls(folder, entry_count):

@@ -71,6 +71,7 @@ def test_the_order_on_disk(tmp_path: Path) -> None:
     run(scenario())
 
 
+@pytest.mark.medium
 def test_a_crash_between_any_two_steps_leaves_a_member_that_starts(tmp_path: Path) -> None:
     """The folder is copied at each step, and a member started from each copy: it has lost nothing."""
     copies: list[Path] = []

@@ -31,6 +31,8 @@ from tests.unit.server.snapshot.leader_snapshot import (
     open_follower,
 )
 
+pytestmark = pytest.mark.slow
+
 STEPS = ["begun", "saved", "persisted", "persisted", "persisted", "released", "restored"]
 
 

@@ -30,6 +30,8 @@ from tests.support.event_loop import run, until
 from tests.support.server.member_on_disk import MemberOnDisk, RecordingNetwork, open_member
 from tests.support.storage.stored import read_consistent_index
 
+pytestmark = pytest.mark.slow
+
 FOLLOWER = Member(id=0xF0, peer_urls=("http://127.0.0.1:23499",), is_learner=True)
 SENDS_AT_ONCE_MAX = AT_ONCE_MAX[Task.FOLLOWER_SNAPSHOT]
 

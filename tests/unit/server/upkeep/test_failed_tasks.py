@@ -21,6 +21,8 @@ from tests.support.small_disk import MIB, small_disk
 from tests.unit.log_lines import Lines, logger_with
 from tests.unit.server.upkeep.aged_member import aged_member, compact
 
+pytestmark = pytest.mark.slow(order=5)
+
 NO_THREAD = "can't start new thread"
 
 

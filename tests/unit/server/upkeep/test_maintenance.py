@@ -22,6 +22,8 @@ from etcdkit.storage.backend.jobs.child_process import Child
 from tests.support.event_loop import run
 from tests.support.server.member_on_disk import MemberOnDisk, open_member
 
+pytestmark = pytest.mark.slow
+
 
 @asynccontextmanager
 async def open_leader(directory: Path) -> AsyncIterator[tuple[Maintenance, MemberOnDisk]]:

@@ -13,6 +13,8 @@ from tests.support.event_loop import run, until
 from tests.support.small_disk import small_disk
 from tests.unit.server.upkeep.aged_member import MIB, age, aged_member, compact, request_compaction
 
+pytestmark = pytest.mark.slow
+
 
 @asynccontextmanager
 async def paused_snapshot(member):

@@ -18,6 +18,8 @@ from tests.support.event_loop import run, until
 from tests.support.transport.by_hand import ByHand
 from tests.unit.server.upkeep.aged_member import MIB, aged_member, compact, request_compaction
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def test_only_these_pairs_wait_for_each_other():
     backend = SimpleNamespace(is_map_waiting=False, needs_space_of_replaced_store=lambda: False)

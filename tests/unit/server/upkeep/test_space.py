@@ -16,6 +16,8 @@ from tests.support.server.member_on_disk import copy_files, open_member
 from tests.support.storage.store_on_disk import open_store
 from tests.unit.server.upkeep.aged_member import MIB, age, aged_member, compact, request_compaction
 
+pytestmark = pytest.mark.slow(order=3)
+
 
 def random_store(seed):
     rng = random.Random(seed)

@@ -39,6 +39,7 @@ async def put(server: Server, key: bytes, size: int, count: int) -> None:
     await asyncio.gather(*(server.service.call(kinds.PUT, request) for _ in range(count)))
 
 
+@pytest.mark.slow(order=5)
 def test_writes_go_on_beyond_what_the_quota_would_hold(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with running_server(tmp_path, **SETTINGS) as (server, _):

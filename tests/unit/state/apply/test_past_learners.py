@@ -55,6 +55,7 @@ def draw_change(rng, roster):
     return rng.choice(choices)
 
 
+@pytest.mark.slow
 def test_a_replay_after_any_step_keeps_all_members_and_roles(backend):
     for seed in range(80):
         rng = random.Random(seed)

@@ -47,6 +47,7 @@ def expect(store, request, behavior):
     return RangeResponse(kvs=kvs[: request.limit or None], more=0 < request.limit < len(kvs), count=count)
 
 
+@pytest.mark.slow(order=5)
 @pytest.mark.parametrize("behavior", [V3_5, V3_7], ids=["3.5", "3.7"])
 def test_random_options_while_keys_change_between_slices(tmp_path, behavior):
     rng = random.Random(1)

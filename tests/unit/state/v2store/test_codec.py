@@ -126,6 +126,7 @@ def test_strings_are_quoted_as_go_quotes_them(text: str, quoted: str) -> None:
     assert encode_string(text) == quoted
 
 
+@pytest.mark.slow
 @given(st.text())
 def test_quoted_strings_are_json(text: str) -> None:
     assert json.loads(encode_string(text)) == text

@@ -40,6 +40,7 @@ def change(store: V2Store, rng: random.Random) -> None:
         return
 
 
+@pytest.mark.slow
 def test_changes_during_the_steps_do_not_show() -> None:
     for seed in range(30):
         rng = random.Random(seed)
@@ -64,6 +65,7 @@ def test_a_store_without_keys_takes_one_step() -> None:
     assert store.begin_save().step()
 
 
+@pytest.mark.slow
 def test_a_large_directory_is_sorted_bit_by_bit() -> None:
     count = 3 * SORTED_PER_STEP
     store = V2Store()
@@ -84,6 +86,7 @@ def test_names_are_sorted_by_their_bytes() -> None:
     assert data.index('"\\ufffd":') < data.index('"\u00e9":')
 
 
+@pytest.mark.slow
 def test_a_tree_deeper_than_pythons_stack() -> None:
     """Members in Go accept such paths from their clients."""
     store = V2Store()

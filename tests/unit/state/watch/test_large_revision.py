@@ -31,6 +31,7 @@ async def take_events(member: MemberOnDisk) -> tuple[list[WatchResponse], int]:
     return [response for response in responses if not response.created], steps
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["up to date", "blocked", "late"])
 @pytest.mark.parametrize("bytes_max", [delivery.JOINED_BYTES_MAX, 0])
 def test_each_watcher_gets_one_response_after_many_steps(

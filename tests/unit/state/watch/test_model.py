@@ -342,6 +342,8 @@ def draw_operation(rng: random.Random) -> tuple[Any, ...]:
     return (kind,)
 
 
+@pytest.mark.slow(order=5)
+@pytest.mark.sample
 @pytest.mark.parametrize("joined_bytes_max", [delivery.JOINED_BYTES_MAX, 0])
 @pytest.mark.parametrize("seed", range(40))
 def test_long_histories(seed: int, joined_bytes_max: int, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,6 +9,8 @@ from etcdkit.state.watch.unsynced import always_has_room
 from etcdkit.state.watch.watcher import SLOW_CLIENT_TICKS
 from tests.unit.state.watch.fakes import Harness
 
+pytestmark = pytest.mark.medium
+
 WATCHES, KEYS, VALUE = 200, 10, bytes(20_000)
 
 
@@ -50,6 +52,7 @@ def check_all_arrive(harness, streams, watches=range(WATCHES)):
     assert sorted(heard) == [(watch, keys_of(watch)) for watch in watches]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stream_count", [1, 2, 10, WATCHES])
 def test_most_previous_values_are_loaded_once(stream_count):
     harness, streams = delete_all(stream_count)
@@ -71,6 +74,7 @@ def traced():
     tracemalloc.stop()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["stall", "no memory", "close", "restore"])
 def test_kept_responses_are_dropped(traced, cause):
     harness, (stream,) = delete_all()

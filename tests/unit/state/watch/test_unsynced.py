@@ -11,6 +11,8 @@ from etcdkit.state.watch.watchable_store import WatchableStore
 from tests.support.storage.store_on_disk import open_store
 from tests.unit.state.watch.fakes import Harness
 
+pytestmark = pytest.mark.medium
+
 VALUE = bytes(600_000)
 KEYS = [b"k%02d" % number for number in range(40)]
 

@@ -319,6 +319,7 @@ OPERATIONS = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=30)
 @given(OPERATIONS, st.integers(0, 5), st.sampled_from([buckets.LEASE, buckets.AUTH_USERS]))
 def test_it_agrees_with_a_dict(operations: list[tuple[str, bytes, bytes]], limit: int, bucket: buckets.Bucket) -> None:

@@ -24,6 +24,8 @@ from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import LEASE
 from tests.support.exports import export_to_file
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def copy_of(backend):
     with closing(BackendReader(backend.version)) as reader, closing(CompactCopy(reader)) as copy:

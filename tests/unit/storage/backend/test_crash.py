@@ -7,10 +7,14 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow(order=5)
 
 KEPT = 500
 ROUNDS = 6

@@ -43,6 +43,7 @@ def use_a_store(folder, addresses):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("addresses", [1 << 39, 2 << 30])
 def test_a_store_with_a_map_of_one_tebibyte_works_with_fewer_addresses(tmp_path, addresses):
     backend = Backend.open(tmp_path, map_size=1 << 40)  # LMDB writes that size into the file

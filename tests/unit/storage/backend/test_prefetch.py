@@ -28,7 +28,10 @@ from etcdkit.storage.schema.buckets import KEY
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.support.patience import wait_until
 
-pytestmark = pytest.mark.skipif(not system.IS_LINUX, reason="only Linux maps the store for random access")
+pytestmark = [
+    pytest.mark.medium,
+    pytest.mark.skipif(not system.IS_LINUX, reason="only Linux maps the store for random access"),
+]
 
 PAGE = mmap.PAGESIZE
 COUNT = 1500  # values of two pages each
@@ -119,6 +122,7 @@ def look_up_until(store, *, is_random):
     wait_until(has_changed, "the map to change")
 
 
+@pytest.mark.slow
 def test_the_map_follows_the_memory(store, monkeypatch):
     assert is_mapped_for_random_access(store)
     set_page_cache(store, monkeypatch, stores=3)

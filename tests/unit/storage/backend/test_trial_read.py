@@ -9,6 +9,8 @@ from etcdkit.storage.backend.trial_read import read_in_child
 from tests.support.reference import REPOSITORY
 from tests.support.storage.stored import change_in_place
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 def test_an_aged_store_is_accepted_until_it_is_corrupt(tmp_path):
     store = tmp_path / "db"

@@ -48,6 +48,7 @@ def test_the_good_file_is_good(tmp_path: Path, good: bytes) -> None:
     assert read_all(tmp_path / "good.db") == 1 + 600 + 20
 
 
+@pytest.mark.medium
 def test_flipped_bytes_give_an_error_or_a_value(tmp_path: Path, good: bytes) -> None:
     random_ = random.Random(7)
     path = tmp_path / "bad.db"
@@ -64,6 +65,7 @@ def test_flipped_bytes_give_an_error_or_a_value(tmp_path: Path, good: bytes) -> 
     assert refused > 80
 
 
+@pytest.mark.slow
 def test_headers_and_elements_set_to_extremes(tmp_path: Path, good: bytes) -> None:
     path = tmp_path / "bad.db"
     random_ = random.Random(8)

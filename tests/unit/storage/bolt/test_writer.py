@@ -53,6 +53,7 @@ CONTENT = st.dictionaries(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=80)
 @given(CONTENT, st.sampled_from([512, 4096, 65536]))
 def test_any_content_comes_back(

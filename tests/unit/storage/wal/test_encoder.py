@@ -24,6 +24,7 @@ def begun(last_index: int = 0, segment_bytes: int = BIG) -> tuple[Encoder, bytes
     return encoder, head
 
 
+@pytest.mark.slow
 @settings(max_examples=150)
 @given(
     st.sampled_from([0, 100, 127, 16_380, 70_000, (1 << 28) - 2, 1 << 40]),

@@ -39,6 +39,8 @@ def sixteen_kib_log() -> bytes:
     return bytes(log.data).ljust(SIXTEEN_KIB, b"\0")
 
 
+@pytest.mark.slow
+@pytest.mark.full(cases=["others"])
 @pytest.mark.parametrize(
     "turns",
     [pytest.param(range(1), id="one-of-each-byte"), pytest.param(range(1, 8), id="others")],
@@ -73,6 +75,7 @@ def is_mark(data: bytes | bytearray, position: int, bit: int) -> bool:
     return position % 8 == 7 and 3 <= bit <= 6 and data[position + 1 : position + 4 : 2] == b"\x08\x10"
 
 
+@pytest.mark.medium
 def test_a_flipped_bit_in_a_last_record_that_holds_zero_sectors_is_refused() -> None:
     """A value of zeros looks torn when its checksum is wrong; the checksum itself tells that it is not."""
     log = build_log([20, 30])
@@ -137,6 +140,8 @@ def _add_last_commit(log: BuiltLog) -> None:
 LAST_RECORDS: list[Callable[[BuiltLog], None]] = [_add_last_entry, _add_last_empty_entry, _add_last_commit]
 
 
+@pytest.mark.slow(order=5, cases=["small"])
+@pytest.mark.medium
 @pytest.mark.parametrize("sizes", [[90] * 60, [700, 2000, 1, 0, 900, 3000]], ids=["small", "large"])
 def test_a_log_cut_at_every_byte_of_its_last_four_kib_gives_the_exact_prefix(sizes: list[int]) -> None:
     log = build_log(sizes)
@@ -147,6 +152,7 @@ def test_a_log_cut_at_every_byte_of_its_last_four_kib_gives_the_exact_prefix(siz
         assert got.is_torn == (cut != end and any(log.data[end:cut])), cut
 
 
+@pytest.mark.slow(order=5)
 def test_a_log_with_a_zero_tail_from_every_byte_gives_the_exact_prefix_or_is_refused() -> None:
     """Disks lose whole sectors: those tails must be repaired. Others may be refused, but never misread."""
     log = build_log([700, 2000, 1, 0, 900, 1000])

@@ -365,6 +365,7 @@ except StorageError:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("limit", "size", "segment"),
     [

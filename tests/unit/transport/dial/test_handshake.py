@@ -19,6 +19,8 @@ from tests.support.certificates import Authority
 from tests.support.harness import free_port
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
+pytestmark = pytest.mark.slow(order=4)
+
 TRUSTSTORE = "import truststore; truststore.inject_into_ssl()"
 PATCHES = {
     "nothing": "",

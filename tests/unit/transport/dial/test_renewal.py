@@ -92,6 +92,7 @@ def test_kubernetes_swaps_a_link_after_the_program_has_changed_its_directory(loa
         shown_name(context, old, new)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("which", range(3), ids=["ca", "cert", "key"])
 @pytest.mark.parametrize("damage", ["missing", "empty", "cut", "malformed"])
 def test_the_last_good_file_stays_with_one_warning(load, ca, trusted, which, damage, caplog, capsys):

@@ -111,6 +111,7 @@ def test_a_chunked_answer_is_read(tmp_path: Path) -> None:
     with_answers(tmp_path, [chunked], test)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "bad",
     [
@@ -152,6 +153,7 @@ def test_what_an_answer_to_a_post_means(status: int, text: str, failure: type[Pe
     assert type(caught.value) is failure
 
 
+@pytest.mark.slow
 def test_the_dial_timeout_does_not_include_the_tls_handshake(tmp_path: Path) -> None:
     async def body() -> None:
         one = await Member(tmp_path / "1", 1).start()

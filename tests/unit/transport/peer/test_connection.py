@@ -88,6 +88,7 @@ def test_bytes_that_are_no_request_are_refused(tmp_path: Path, data: bytes, stat
     run(body())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "start",
     [b"G", b"POST /raft HTTP/1.1\r\n", request("POST", "/raft", b"xx")[:-1]],

@@ -137,6 +137,7 @@ def test_a_restarted_peer_is_found_again_and_its_loss_is_reported(tmp_path: Path
     run(body())
 
 
+@pytest.mark.slow
 def test_a_peer_that_falls_silent_is_given_up(tmp_path: Path) -> None:
     """The kernel accepts and nobody answers: neither refused nor lost, so only the time tells."""
 

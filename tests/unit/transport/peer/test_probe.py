@@ -88,6 +88,7 @@ def test_any_method_is_answered(tmp_path: Path) -> None:
     run(body())
 
 
+@pytest.mark.slow
 def test_clocks_that_run_apart_are_warned_of_and_silence_is_unhealthy(tmp_path: Path) -> None:
     async def body() -> None:
         bodies = [format_answer(time.time() - 3_600), b"nonsense"]

@@ -73,6 +73,7 @@ def test_garbage_ends_a_stream_and_it_is_dialled_again(tmp_path: Path, garbage: 
     assert not one.recorder.received
 
 
+@pytest.mark.slow
 def test_a_stream_that_falls_silent_is_dialled_again(tmp_path: Path) -> None:
     one, _ = streamed(tmp_path, HEAD + chunk(GOOD), silent=True)
 

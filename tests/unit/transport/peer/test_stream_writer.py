@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+import pytest
+
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT
 from etcdkit.transport.peer.stream_kind import MSGAPP_STREAM
@@ -22,6 +24,7 @@ async def dial_stream(one: Member, kind: str) -> tuple[asyncio.StreamReader, asy
     return reader, writer
 
 
+@pytest.mark.slow
 def test_a_peer_that_takes_nothing_holds_a_bounded_amount_and_is_given_up(tmp_path: Path) -> None:
     async def body() -> None:
         one = await Member(tmp_path / "1", 1).start()
@@ -53,6 +56,7 @@ def test_a_peer_that_takes_nothing_holds_a_bounded_amount_and_is_given_up(tmp_pa
     run(body())
 
 
+@pytest.mark.slow
 def test_a_stream_with_nothing_to_say_says_so(tmp_path: Path) -> None:
     async def body() -> None:
         one = await Member(tmp_path / "1", 1).start()

@@ -151,6 +151,7 @@ def test_a_handshake_has_a_deadline(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     uvloop.run(scenario())
 
 
+@pytest.mark.slow
 def test_half_done_handshakes_do_not_keep_others_out(tmp_path: Path) -> None:
     """Three times as many as there are places, and none of them goes on."""
 
@@ -169,6 +170,7 @@ def test_half_done_handshakes_do_not_keep_others_out(tmp_path: Path) -> None:
     uvloop.run(scenario())
 
 
+@pytest.mark.slow(order=5)
 def test_the_deadline_does_not_run_while_a_handshake_waits(tmp_path, monkeypatch):
     async def scenario():
         async with secure(settings_of(tmp_path), places=0) as made:

@@ -91,6 +91,7 @@ def test_every_list_counts_for_the_certificates_of_its_own_issuer(tmp_path):
         revoked.check_server(read_certificates(bad.cert.read_bytes()))
 
 
+@pytest.mark.slow(order=5)
 def test_open_connections_end_only_if_their_certificate_is_revoked(tmp_path):
     authority = Authority(tmp_path, "ca")
     pairs = {name: authority.issue(name) for name in ("server", "client", "other")}

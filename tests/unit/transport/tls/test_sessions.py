@@ -16,6 +16,8 @@ from tests.support.event_loop import run
 from tests.support.resuming_client import ResumingClient
 from tests.support.transport.secure import secure
 
+pytestmark = pytest.mark.slow
+
 WAYS = {
     "1.3": {},
     "1.2 with tickets": {"version": ssl.TLSVersion.TLSv1_2},

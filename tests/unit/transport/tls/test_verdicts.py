@@ -13,6 +13,8 @@ from tests.support.certificate_table import IS_CA, KUBERNETES, NAME, RECIPES, Re
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.transport.secure import LOG, Silent, secure
 
+pytestmark = pytest.mark.slow(order=4)
+
 
 class Asking(Silent):
     def connection_made(self, transport):

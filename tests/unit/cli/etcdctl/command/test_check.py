@@ -20,6 +20,8 @@ from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patient_client import patient_client
 
+pytestmark = pytest.mark.slow(order=5)
+
 
 @pytest.fixture(scope="module")
 def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:

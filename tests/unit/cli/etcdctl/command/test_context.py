@@ -202,6 +202,7 @@ def test_advice_for_another_cluster_switches_the_context_off():
     assert facts.etcdctl() == "ETCDCTL_ENDPOINTS=a:1 ETCDCTL_CONTEXT= etcdctl"
 
 
+@pytest.mark.medium
 def test_a_cluster_with_tls_and_a_password(file, tmp_path):
     path = f"{ours_binary('etcdctl').parent}:{os.defpath}"
     other = {"ETCDCTL_ENDPOINTS": f"unix://{tmp_path}/other", "ETCDCTL_USER": "other:wrong"}

@@ -24,6 +24,7 @@ def test_arguments(words: list[str]) -> None:
     assert caught.value.code == BAD_ARGS
 
 
+@pytest.mark.slow
 def test_only_who_knows_the_address_uses_the_lent_user(tmp_path: Path) -> None:
     """Against the real etcd 3.5.1."""
     with start_etcd(tmp_path, binary=reference_binary("etcd")) as etcd:

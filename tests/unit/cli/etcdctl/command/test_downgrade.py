@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from tests.support.harness import clean_environment, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
@@ -29,6 +31,7 @@ def test_wrong_words_go_nowhere() -> None:
     assert ctl(nobody, "validate", "") == (128, "", "Error: target version not provided")
 
 
+@pytest.mark.slow
 def test_from_allowing_to_ending(tmp_path: Path) -> None:
     with start_etcd(tmp_path, binary=ours_binary("etcd")) as server:
         assert ctl(server.endpoint, "enable", "3.4") == (0, "Downgrade enable success, cluster version 3.5.0\n", "")

@@ -1,6 +1,8 @@
 import json
 from urllib.request import ProxyHandler, Request, build_opener
 
+import pytest
+
 from etcdkit.cli.etcdctl.dashboard.certificate import find_certificate_user
 from tests.e2e.dashboard_walk import lent
 from tests.support.certificates import Authority
@@ -13,6 +15,7 @@ def test_a_file_that_is_no_certificate_names_nobody(tmp_path):
     assert [find_certificate_user(str(path)) for path in ("", tmp_path / "missing", tmp_path / "text")] == [""] * 3
 
 
+@pytest.mark.medium
 def test_the_page_learns_the_user_of_the_certificate(tmp_path):
     pair = Authority(tmp_path, "ca").issue("alice")
     with lent(f"https://127.0.0.1:{free_port()}", f"--cert={pair.cert}", f"--key={pair.key}") as address:

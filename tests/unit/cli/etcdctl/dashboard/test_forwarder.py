@@ -20,6 +20,8 @@ from etcdkit.pb import rpc_pb2 as rpc
 from tests.support.harness import start_etcd
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.medium
+
 
 def test_members_are_reached_at_the_given_endpoints(tmp_path: Path) -> None:
     """What a member advertises may lead nowhere from here, as behind a forwarded port."""

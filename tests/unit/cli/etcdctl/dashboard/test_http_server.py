@@ -51,6 +51,7 @@ def test_requests_on_one_connection() -> None:
     serve(scenario)
 
 
+@pytest.mark.slow
 def test_a_stream_ends_when_the_browser_leaves(monkeypatch: pytest.MonkeyPatch) -> None:
     ended = asyncio.Event()
 

@@ -21,6 +21,7 @@ def test_it_says_how_to_go_on(tmp_path: Path, capsys: pytest.CaptureFixture[str]
     assert f"Start etcd 3.5 with --data-dir={tmp_path / 'new'}" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_it_warns_while_the_log_lacks_the_commit_of_an_acknowledged_write(tmp_path, capsys):
     with (
         start_etcd_cluster(tmp_path, 2, binaries=[ours_binary("etcd")] * 2) as cluster,

@@ -8,6 +8,8 @@ import pytest
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
 
+pytestmark = pytest.mark.medium
+
 
 @pytest.mark.parametrize("bucket", [buckets.KEY, buckets.LEASE, buckets.AUTH_USERS])
 def test_random_changes_agree_with_a_dict(tmp_path, bucket):

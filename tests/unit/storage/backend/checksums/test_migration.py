@@ -21,6 +21,8 @@ from tests.support.exports import export_to_file
 from tests.support.small_disk import MIB, small_disk
 from tests.support.storage.stored import open_migrated, open_without_checksums
 
+pytestmark = pytest.mark.slow
+
 DATA = "snap/db"
 KILLED_AFTER_ONE_STEP = """
 import os, pathlib, sys

@@ -17,6 +17,8 @@ from tests.support.exports import export_to_file
 from tests.support.patience import wait_until
 from tests.support.storage.stored import change_in_place, import_bolt
 
+pytestmark = pytest.mark.medium
+
 RECORD = encode_revision(2, 300)
 
 
@@ -64,6 +66,7 @@ READS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", [change_value, change_key, shorten_leaf])
 @pytest.mark.parametrize("read", READS)
 def test_a_read_fails_and_stops_the_backend_even_if_its_error_is_swallowed(backend, damage, read):

@@ -27,6 +27,8 @@ from tests.support.small_disk import MIB, small_disk
 from tests.unit.storage.backend.jobs import defragmenting
 from tests.unit.storage.backend.jobs.defragmenting import KEPT, check, poll_until, steps_of, write
 
+pytestmark = pytest.mark.slow(order=5)
+
 STEPS_MIN = 14
 
 

@@ -24,6 +24,8 @@ from etcdkit.storage.schema.revisions import encode_revision
 from tests.support.exports import export_to_file, save_stream
 from tests.support.storage.stored import import_bolt
 
+pytestmark = pytest.mark.slow
+
 
 class Writer:
     """Writes one entry after the other, and knows what has to be there."""

@@ -16,6 +16,8 @@ from etcdkit.storage.backend.salvage.walk import read_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 
+pytestmark = pytest.mark.slow(order=5)
+
 COMMITS = 3000
 
 

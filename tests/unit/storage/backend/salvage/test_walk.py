@@ -61,6 +61,7 @@ def test_a_whole_store_has_no_gap(data: Path) -> None:
     assert salvage.is_whole and len(found) == 8000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("content", [bytes(4096), bytes(512), os.urandom(4096)], ids=["zeros", "no head", "noise"])
 @pytest.mark.parametrize("kind", [BRANCH, LEAF, OVERFLOW], ids=["branch", "leaf", "large value"])
 def test_one_damaged_page(kind: int, content: bytes, data: Path) -> None:
