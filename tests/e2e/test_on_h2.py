@@ -20,7 +20,7 @@ PROOF = "tests/e2e/test_http2_choice.py::test_members_of_the_tests_follow_the_va
 PARTS = {
     "transport": [
         f"tests/unit/transport/test_{name}.py"
-        for name in ("fields", "http2_client", "http_bridge", "server", "session", "session_budget", "turns")
+        for name in ("conduct", "fields", "http2_client", "http_bridge", "server", "session", "session_budget", "turns")
     ],
     "attacks": ["tests/e2e/limits/test_http2_attacks.py", "tests/e2e/limits/test_garbage.py"],
     "compat": [

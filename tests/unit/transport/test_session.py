@@ -188,7 +188,7 @@ def test_answered_streams_may_be_reset_without_limit(has_ended: bool, http2: str
 
 @pytest.fixture
 def few_resets(monkeypatch):
-    """h2 hardly receives resets faster than they are allowed. The binding has read its limits at its import."""
+    """h2 hardly receives resets faster than they are allowed."""
     monkeypatch.setattr("etcdkit.transport.http2.limits.RESET_BURST", 500)
     monkeypatch.setattr("etcdkit.transport.http2.limits.RESET_RATE", 0)
 
@@ -197,7 +197,7 @@ def test_responses_to_other_calls_do_not_pay_for_rapid_resets(few_resets) -> Non
     pair = Pair(unary=lambda call: call.respond(b"") if call.message else None)
     fields = wire.request_fields(b"/s/Unary")
     pair.server.data_received(wire.frame(wire.WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4)))
-    for first in range(1, 4000 if IS_SERVER_ON_H2 else 4_000_000, 4):
+    for first in range(1, 4000, 4):
         answered = wire.headers(first, fields) + wire.data(first, wire.message(b"answer this"))
         cancelled = wire.headers(first + 2, fields) + wire.frame(wire.RST_STREAM, 0, first + 2, bytes(4))
         pair.server.data_received(answered + cancelled)

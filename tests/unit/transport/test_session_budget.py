@@ -99,7 +99,7 @@ def open_unread_streams(sizes_mib):
 def test_the_largest_stalled_stream_is_ended_once_another_call_needs_its_memory():
     pair, streams = open_unread_streams([1, 15, 1])
     assert check_stalls(pair, 100) == 0
-    glitches = pair.server_endpoint.glitches  # the client's SETTINGS
+    glitches = pair.server.conduct.glitch_count  # the client's SETTINGS
 
     claim = pair.budget.common.streams.claim(5 * MIB, list)
     assert check_stalls(pair, 100) == 1
@@ -107,7 +107,7 @@ def test_the_largest_stalled_stream_is_ended_once_another_call_needs_its_memory(
 
     assert claim.is_granted
     assert [stream.error for stream in streams] == [0, INTERNAL_ERROR, 0]
-    assert pair.unary(b"").message == b"ok" and pair.server_endpoint.glitches == glitches
+    assert pair.unary(b"").message == b"ok" and pair.server.conduct.glitch_count == glitches
 
 
 @pytest.mark.parametrize("pause", range(1, IDLE_CHECKS_MAX + 2))

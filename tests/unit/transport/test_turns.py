@@ -40,8 +40,9 @@ class Clock:
 
 @pytest.fixture(autouse=True)
 def steady_clock(monkeypatch):
-    for module in ("session", "conduct"):
-        monkeypatch.setattr(f"etcdkit.transport.http2.pure.server.{module}.monotonic", Clock.read)
+    if IS_SERVER_ON_H2:
+        for module in ("pure.server.session", "conduct"):
+            monkeypatch.setattr(f"etcdkit.transport.http2.{module}.monotonic", Clock.read)
 
 
 def spend(seconds):

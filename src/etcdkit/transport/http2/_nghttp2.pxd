@@ -51,10 +51,9 @@ cdef class Endpoint:
     cdef readonly size_t message_bytes_max, header_list_bytes_max, high_mark_bytes, low_mark_bytes
     cdef readonly int32_t stream_window_bytes, connection_window_bytes
     cdef readonly uint32_t streams_max, streams_announced
-    cdef readonly double ping_interval_min, glitch_burst, glitch_rate
+    cdef readonly double ping_interval_min
     cdef readonly bint ping_without_stream
     # State.
-    cdef readonly uint64_t glitches
     cdef readonly long connections
     cdef set live                          # sessions between connection_made and connection_lost
     cdef list dirty                        # sessions with something to send; Invariant: session in it <=> session.dirty
@@ -231,15 +230,16 @@ cdef class Session:
     cdef readonly bint settings_received
     cdef bint in_headers
     cdef readonly str last_error
-    # Clocks and buckets.
+    # Clocks and counters.
     cdef uint64_t reads, data_frames       # counters; the sweep notes the time when one has changed
     cdef uint64_t swept_reads
     cdef double made_at, last_read, headers_at, ping_sent_at, closing_at
-    cdef double glitch_tokens, glitch_at, reset_tokens, reset_at
-    cdef uint64_t free_resets              # responses begun, less the resets that they allowed
-    cdef double last_ping_at
-    cdef int ping_strikes
-    cdef bint ping_forgiven
+    cdef readonly object conduct
+    cdef bint is_suspect                   # a copy of `conduct.is_suspect`, which each turn needs
+    cdef double owed_glitches              # their cost, until `conduct` has them
+    cdef uint64_t responses_begun
+    cdef bint is_ping_free                 # HEADERS or DATA were sent since the last ping
+    cdef double free_ping_at
     cdef int64_t window_updates            # those received, less those that calls and DATA frames allow
     cdef int32_t stream_window_bytes       # as last announced
     cdef bint settings_acknowledged
@@ -254,6 +254,8 @@ cdef class Session:
     cdef void unlink(self, Stream stream)
     cdef open_accounts(self)
     cdef void glitch(self, double cost)
+    cdef void report_glitches(self)
+    cdef void apply_conduct(self)
     cdef void terminate(self, uint32_t error, bytes debug)
     cdef void ping_received(self)
     cdef void reset_received(self, Stream call)

@@ -77,12 +77,9 @@ class Endpoint:
         header_list_bytes_max: int = ...,
         ping_interval_min: float = ...,
         ping_without_stream: bool = ...,
-        glitch_burst: float = ...,
-        glitch_rate: float = ...,
         high_mark_bytes: int = ...,
         low_mark_bytes: int = ...,
     ) -> None: ...
-    glitches: int
     connections: int
     linger: Linger
     def cork(self) -> None:

@@ -23,8 +23,7 @@ As a last resort, a call that cannot wait is reset (`Stream.shed`).
 Time is limited, too: one read is parsed for PARSE_SECONDS_MAX, and its calls are dispatched for TURN_SECONDS_MAX; the rest
 waits for the loop's next turn, and nothing more is read from that connection until then.
 
-Misbehaviour of a peer costs tokens of one bucket ("glitches"); an empty bucket ends the connection with
-GOAWAY(ENHANCE_YOUR_CALM). Resets of calls that got no response have a bucket of their own.
+Protocol violations ("glitches"), resets and pings are reported to `conduct.py`, which decides when the connection ends.
 
 It holds no etcd logic: texts and codes of refused calls are decided by `hooks` (see `grpc/server.py`).
 """
@@ -46,6 +45,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.flow import sizes
 from etcdkit.transport.gil import yield_to_threads
 from etcdkit.transport.http2 import limits
+from etcdkit.transport.http2.conduct import NEVER, Conduct, goaway_debug
 from etcdkit.transport.http2.texts import peer_name, percent_encode
 
 cdef extern from "Python.h":
@@ -168,16 +168,11 @@ cdef size_t CALL_BYTES = sizes.CALL_BYTES
 cdef size_t REQUEST_COPIES = sizes.REQUEST_COPIES
 cdef size_t RESPONSE_BYTES_MAX = sizes.RESPONSE_BYTES_MAX
 cdef size_t PROGRESS_BYTES = sizes.PROGRESS_BYTES
-cdef uint64_t RESET_BURST = limits.RESET_BURST
-cdef uint64_t RESET_RATE = limits.RESET_RATE
 cdef size_t TIMED_BYTES_MIN = limits.TIMED_BYTES_MIN
 cdef double PROMPT_SECONDS_MAX = limits.PROMPT_SECONDS_MAX
 cdef int32_t NARROW_WINDOW_BYTES = limits.NARROW_WINDOW_BYTES
-cdef int PING_STRIKES_MAX = limits.PING_STRIKES_MAX
-cdef double IDLE_PING_INTERVAL = limits.IDLE_PING_INTERVAL
 cdef double TURN_SECONDS_MAX = limits.TURN_SECONDS_MAX
 cdef double SHORT_TURN_SECONDS_MAX = limits.SHORT_TURN_SECONDS_MAX
-cdef double OFFENCES_FORGIVEN = limits.OFFENCES_FORGIVEN
 cdef Py_ssize_t FULL_READ_BYTES = limits.FULL_READ_BYTES
 cdef double BAD_COMPRESSION_COST = limits.BAD_COMPRESSION_COST
 cdef double TICK_SECONDS = limits.TICK_SECONDS

@@ -178,7 +178,7 @@ cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me
     cdef Session session = <Session>me
     cdef Stream call
     if frame.hd.type == DATA:
-        session.ping_forgiven = True
+        session.is_ping_free = True
         session.data_frames += 1
         session.window_updates -= WINDOW_UPDATES_PER_DATA
         if frame.hd.flags & FLAG_END_STREAM and session.endpoint.server:
@@ -188,12 +188,12 @@ cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me
                 nghttp2_submit_rst_stream(h2, 0, frame.hd.stream_id, NO_ERROR)
     elif frame.hd.type == HEADERS:
         session.last_stream_id = max(session.last_stream_id, frame.hd.stream_id)
-        session.ping_forgiven = True
+        session.is_ping_free = True
         call = session.find(frame.hd.stream_id) if session.endpoint.server else None
         if call is not None:
             if not call.head_sent:
                 call.head_sent = True
-                session.free_resets += 1
+                session.responses_begun += 1
             # The response is complete before the request: tell the client not to send the rest. Any earlier, the reset would
             # overtake the HEADERS.
             if frame.hd.flags & FLAG_END_STREAM and not call.remote_ended:

@@ -71,7 +71,6 @@ cdef class Endpoint:
                  uint32_t streams_announced=4294967295,       # a lower limit of open streams
                  size_t header_list_bytes_max=limits.HEADER_LIST_BYTES_MAX,
                  double ping_interval_min=5.0, bint ping_without_stream=False,
-                 double glitch_burst=limits.GLITCH_BURST, double glitch_rate=limits.GLITCH_RATE,
                  size_t high_mark_bytes=limits.HIGH_MARK_BYTES, size_t low_mark_bytes=limits.LOW_MARK_BYTES):
         assert low_mark_bytes < high_mark_bytes
         assert stream_window_bytes >= 1024 and connection_window_bytes >= 65535
@@ -89,8 +88,6 @@ cdef class Endpoint:
         self.header_list_bytes_max = header_list_bytes_max
         self.ping_interval_min = ping_interval_min
         self.ping_without_stream = ping_without_stream
-        self.glitch_burst = glitch_burst
-        self.glitch_rate = glitch_rate
         self.high_mark_bytes = high_mark_bytes
         self.low_mark_bytes = low_mark_bytes
         self.linger = Linger()

@@ -14,15 +14,15 @@ CONNECTION_WINDOW_BYTES: Final = 1 << 20
 STREAMS_MAX: Final = 16384
 # Decoded, with 32 bytes added for each field, as RFC 9113 counts.
 HEADER_LIST_BYTES_MAX: Final = 65536
-# Protocol violations ("glitches"), as a burst and per second.
-GLITCH_BURST: Final = 500.0
-GLITCH_RATE: Final = 50.0
 # A writer waits above the high mark of unsent bytes, until they are down to the low mark.
 HIGH_MARK_BYTES: Final = 65536
 LOW_MARK_BYTES: Final = 16384
 
 # ---- misbehaving peers
 
+# Protocol violations ("glitches"), as a burst and per second.
+GLITCH_BURST: Final = 500.0
+GLITCH_RATE: Final = 50.0
 # Resets of unanswered calls, as a burst and per second. During an outage a client may cancel all 16,384 open calls and
 # their successors, and again at each timeout. A flood is a hundred times faster; the work that it starts has its own
 # limits.

@@ -15,11 +15,11 @@ cdef class Session:
         self.writable = True
         self.stream_window_bytes = endpoint.stream_window_bytes
         self.made_at = monotonic()
-        self.last_read = self.glitch_at = self.made_at
-        self.glitch_tokens = endpoint.glitch_burst
-        self.reset_at = self.made_at
-        self.reset_tokens = RESET_BURST
-        self.last_ping_at = -IDLE_PING_INTERVAL
+        self.last_read = self.made_at
+        self.free_ping_at = NEVER
+        self.conduct = Conduct(
+            ping_interval_min=endpoint.ping_interval_min, ping_without_stream=endpoint.ping_without_stream
+        )
 
     def __dealloc__(self):
         if self.h2 != NULL:
@@ -88,6 +88,8 @@ cdef class Session:
         was_dirty = self.dirty
         self.dirty = True
         self.parse(data)
+        if self.owed_glitches:
+            self.report_glitches()
         if self.doomed:
             self.drop_uploads()
         self.is_crowded = self.calls.is_crowded()
@@ -338,66 +340,42 @@ cdef class Session:
                 call.finish(code, text)
                 call.closed = True
 
-    # ---- misbehaving peers
+    # ---- misbehaving peers: `conduct.py` has the rules
 
     cdef void glitch(self, double cost):
-        """Count something that well-behaved peers rarely do. Size and rate of the token bucket are the endpoint's."""
-        cdef double now = monotonic()
-        cdef Endpoint endpoint = self.endpoint
-        endpoint.glitches += 1
-        self.glitch_tokens = min(endpoint.glitch_burst, self.glitch_tokens + (now - self.glitch_at) * endpoint.glitch_rate) - cost
-        self.glitch_at = now
-        if self.glitch_tokens < 0:
-            self.last_error = "too many protocol offences"
-            self.terminate(ENHANCE_YOUR_CALM, b"")
+        """A client reports after parsing: Python code may get a KeyboardInterrupt, which a callback would swallow."""
+        self.owed_glitches += cost
+        if self.endpoint.server:
+            self.report_glitches()
+
+    cdef void report_glitches(self):
+        cdef double cost = self.owed_glitches
+        self.owed_glitches = 0
+        self.conduct.count_glitch(cost)
+        self.apply_conduct()
 
     cdef void reset_received(self, Stream call):
-        """Limit rapid resets (CVE-2023-44487): calls without a response may be cancelled only at a limited rate.
-
-        Each response allows one reset, which is how clients end a watch or a keep-alive. That reset may cross the end of
-        the stream on the wire: then `call` is None.
-        """
-        cdef double now
-        if self.free_resets and (call is None or call.head_sent):
-            self.free_resets -= 1
-            return
-        now = monotonic()
-        self.reset_tokens = min(<double>RESET_BURST, self.reset_tokens + (now - self.reset_at) * RESET_RATE) - 1
-        self.reset_at = now
-        if self.reset_tokens < 0:
-            self.last_error = "too many resets"
-            self.terminate(ENHANCE_YOUR_CALM, b"")
+        """`call` is None if the reset has crossed the end of its stream."""
+        self.conduct.count_reset(had_response=call is None or call.head_sent, responses=self.responses_begun)
+        self.apply_conduct()
 
     cdef void ping_received(self):
-        """Apply grpc-go's policy: a minimum interval between pings, a long one without open calls; sent data resets the count.
+        if not self.endpoint.server:
+            return
+        if self.is_ping_free:
+            self.is_ping_free = False
+            self.free_ping_at = monotonic()
+            return
+        self.conduct.count_ping(
+            free_ping_at=self.free_ping_at, has_calls=self.open_streams > 0, is_bridged=self.bridge is not None
+        )
+        self.apply_conduct()
 
-        Upstream serves a TLS port that also has HTTP with net/http, which answers every ping. There, only a flood ends
-        the connection.
-        """
-        cdef double now
-        cdef double distance
-        if not self.endpoint.server or self.endpoint.ping_interval_min <= 0:
-            return
-        now = monotonic()
-        distance = now - self.last_ping_at
-        self.last_ping_at = now
-        if self.ping_forgiven:
-            self.ping_forgiven = False
-            self.ping_strikes = 0
-            return
-        if self.open_streams == 0 and not self.endpoint.ping_without_stream:
-            if distance < IDLE_PING_INTERVAL:
-                self.ping_strikes += 1
-        elif distance < self.endpoint.ping_interval_min:
-            self.ping_strikes += 1
-        if self.ping_strikes <= PING_STRIKES_MAX:
-            return
-        if self.bridge is not None:
-            self.ping_strikes = PING_STRIKES_MAX
-            self.glitch(1)
-        else:
-            self.last_error = "too many pings"
-            self.terminate(ENHANCE_YOUR_CALM, b"too_many_pings")
+    cdef void apply_conduct(self):
+        self.is_suspect = self.conduct.is_suspect
+        if self.conduct.fault:
+            self.last_error = self.conduct.fault
+            self.terminate(ENHANCE_YOUR_CALM, goaway_debug(self.last_error))
 
     # ---- the memory budget
 
@@ -537,7 +515,7 @@ cdef class Session:
         if self.h2 == NULL:
             # The calls of a lost connection must end as fast as they began, or a client that reconnects piles them up.
             return self.last_turn_seconds
-        if self.glitch_tokens < self.endpoint.glitch_burst - OFFENCES_FORGIVEN:
+        if self.is_suspect:
             return SHORT_TURN_SECONDS_MAX
         if self.streams.is_crowded():
             return SHORT_TURN_SECONDS_MAX

@@ -25,3 +25,13 @@ END_HEADERS: Final = 4
 def build(kind: int, payload: bytes) -> bytes:
     """Return a frame without flags, about the whole connection."""
     return len(payload).to_bytes(3) + kind.to_bytes() + bytes(5) + payload
+
+
+def is_needless(frame: bytes) -> bool:
+    """Return whether the frame makes work, but does not advance any call."""
+    kind, flags = frame[3], frame[4]
+    if kind == DATA:
+        return len(frame) == HEADER_BYTES and not flags & END_STREAM
+    if kind == SETTINGS:
+        return not flags & ACK
+    return kind == PRIORITY or kind > CONTINUATION

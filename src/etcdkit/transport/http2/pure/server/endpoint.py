@@ -34,7 +34,6 @@ class ServerEndpoint:
 
     def __post_init__(self) -> None:
         self.streams_announced = min(self.streams_announced, self.streams_max)
-        self.glitches = 0
         self.connected: dict[ServerSession, None] = {}
         self.deadlines: dict[ServerStream, float] = {}
         self._dirty: dict[ServerSession, None] = {}

@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 from h2 import events
 from h2.errors import ErrorCodes
-from h2.exceptions import ProtocolError
+from h2.exceptions import DenialOfServiceError, ProtocolError
 from h2.settings import SettingCodes
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.host import system
 from etcdkit.transport.gil import yield_to_threads
 from etcdkit.transport.http2 import limits
+from etcdkit.transport.http2.conduct import NEVER, Conduct, goaway_debug
 from etcdkit.transport.http2.outcome import CONNECTION_LOST
 from etcdkit.transport.http2.pure import frames
-from etcdkit.transport.http2.pure.server.conduct import TOO_MANY_PINGS, Conduct
 from etcdkit.transport.http2.pure.server.connection import ServerConnection
 from etcdkit.transport.http2.pure.server.request import Fields, are_valid_trailers, read_request
 from etcdkit.transport.http2.pure.server.stream import ServerStream
@@ -46,7 +46,9 @@ class ServerSession:
     def __init__(self, endpoint: ServerEndpoint) -> None:
         self.endpoint = endpoint
         self.h2 = ServerConnection(endpoint.streams_announced)
-        self.conduct = Conduct(endpoint)
+        self.conduct = Conduct(
+            ping_interval_min=endpoint.ping_interval_min, ping_without_stream=endpoint.ping_without_stream
+        )
         self.transport: Any = None
         self.bridge: Any = None  # opens requests that are not gRPC; None: they are refused
         self.alive = self.draining = False
@@ -56,6 +58,10 @@ class ServerSession:
         self.data_frames = 0  # sent
         self.uploaded_bytes = 0  # received with a grant
         self.stream_window_bytes = limits.STREAM_WINDOW_BYTES  # as last announced
+        self._responses_begun = 0
+        self._free_window_updates = limits.WINDOW_UPDATES_FREE
+        self._sent_since_ping = 0  # HEADERS and DATA frames
+        self._free_ping_at = NEVER
         self._crowded_bytes = 0  # what the account of calls had when it was last crowded; windows widen at half of it
         self._timed_id, self._timed_at = 0, 0.0  # the stream whose large message is timed
         self._open: dict[int, ServerStream] = {}
@@ -145,7 +151,8 @@ class ServerSession:
     def send_fields(self, call: ServerStream, fields: Fields, *, is_last: bool = False) -> None:
         if not call.is_started:
             call.is_started = True
-            self.conduct.note_response()
+            self._responses_begun += 1
+        self._sent_since_ping += 1
         self.h2.send_headers(call.id, fields, end_stream=is_last)
         self.h2.queue()
         self.endpoint.mark_dirty(self)
@@ -167,6 +174,9 @@ class ServerSession:
         call.is_gone = call.closed = True
         call.error = int(error)
         self.post(call, call.handle_close)
+
+    def count_reset(self, *, had_response: bool) -> None:
+        self.conduct.count_reset(had_response=had_response, responses=self._responses_begun)
 
     def begin_timing(self, call: ServerStream, size: int) -> None:
         """A message can move now. A connection times one large message at a time."""
@@ -252,17 +262,13 @@ class ServerSession:
     def _maybe_receive(self) -> bool:
         if not self.alive or self._is_clogged():
             return False
-        self.conduct.check()
+        if self.conduct.fault:
+            raise DenialOfServiceError(self.conduct.fault)
         frame = self.h2.take_frame()
         if frame is None:
             return False
         self._has_received = True
-        self.conduct.count_frame(frame)
-        if frame[3] == frames.HEADERS:
-            self._headers_at = monotonic()
-        elif frame[3] == frames.RST_STREAM:  # h2 has no event if the reset crosses the end of its stream
-            call = self._open.get(int.from_bytes(frame[5 : frames.HEADER_BYTES]))
-            self.conduct.count_reset(had_response=call is None or call.is_started)
+        self._count_frame(frame)
         for event in self.h2.receive_frame(frame):
             if call := self._open.get(getattr(event, "stream_id", 0)):
                 self._handle_call_event(call, event)
@@ -270,12 +276,34 @@ class ServerSession:
                 self._handle_event(event)
         return True
 
+    def _count_frame(self, frame: bytes) -> None:
+        kind = frame[3]
+        if kind == frames.HEADERS:
+            self._headers_at = monotonic()
+        elif kind == frames.RST_STREAM:  # h2 has no event if the reset crosses the end of its stream
+            call = self._open.get(int.from_bytes(frame[5 : frames.HEADER_BYTES]))
+            self.count_reset(had_response=call is None or call.is_started)
+        elif kind == frames.WINDOW_UPDATE:
+            self._free_window_updates -= 1
+            if self._free_window_updates < 0:
+                self.conduct.count_glitch()
+        elif frames.is_needless(frame):
+            self.conduct.count_glitch()
+
+    def _count_ping(self) -> None:
+        if self._sent_since_ping:
+            self._sent_since_ping, self._free_ping_at = 0, monotonic()
+        else:
+            self.conduct.count_ping(
+                free_ping_at=self._free_ping_at, has_calls=bool(self._open), is_bridged=self.bridge is not None
+            )
+
     def _handle_event(self, event: events.Event) -> None:
         match event:
             case events.RequestReceived():
                 self._accept(event.stream_id, list(event.headers))
             case events.PingReceived():
-                self.conduct.count_ping(has_calls=bool(self._open), is_bridged=self.bridge is not None)
+                self._count_ping()
             case events.RemoteSettingsChanged():
                 for call in self._open.values():
                     self.schedule(call)
@@ -306,14 +334,14 @@ class ServerSession:
         is_full = len(self._open) >= endpoint.streams_announced or self.zombies >= endpoint.streams_max
         if self.draining:
             self.h2.reset_stream(stream_id, ErrorCodes.REFUSED_STREAM)
-            self.conduct.count_reset(had_response=False)
+            self.count_reset(had_response=False)
         elif request is None or is_full:
             self.h2.reset_stream(stream_id, ErrorCodes.REFUSED_STREAM if is_full else ErrorCodes.PROTOCOL_ERROR)
             self.conduct.count_glitch(1 + len(fields) // FIELDS_PER_GLITCH)
         else:
             call = self._open[stream_id] = ServerStream(self, stream_id, request)
             self._last_accepted_id = stream_id
-            self.conduct.free_window_updates += limits.WINDOW_UPDATES_PER_CALL
+            self._free_window_updates += limits.WINDOW_UPDATES_PER_CALL
             if call.deadline is not None:
                 endpoint.deadlines[call] = call.deadline
                 endpoint.arm_timer()
@@ -345,7 +373,8 @@ class ServerSession:
             if size > 0:
                 call.send_frame(size)
                 self.data_frames += 1
-                self.conduct.note_data_sent()
+                self._sent_since_ping += 1
+                self._free_window_updates += limits.WINDOW_UPDATES_PER_DATA
                 if call.queued_bytes:
                     self._sending[call.id] = call
             self._count_sent(max(size, FRAME_COST_BYTES))
@@ -440,8 +469,7 @@ class ServerSession:
             self.abort(self.last_error)  # the GOAWAY would not reach it
             return
         self.h2.clear_outbound_data_buffer()  # h2's own GOAWAY
-        debug = b"too_many_pings" if self.last_error == TOO_MANY_PINGS else b""
-        self.h2.send_goaway(self._last_accepted_id, error.error_code, debug)
+        self.h2.send_goaway(self._last_accepted_id, error.error_code, goaway_debug(self.last_error))
         self.close()
 
     def _stop(self) -> None:

@@ -238,7 +238,7 @@ class ServerStream:
             self._open()
         elif not method.is_urgent and not calls.allows(0) and calls.pool.maybe_shed(calls, 0):
             self.shed()
-            self.session.conduct.count_reset(had_response=False)  # a client that goes on and on is a flood
+            self.session.count_reset(had_response=False)  # a client that goes on and on is a flood
         else:
             self._count_pending()
 
