@@ -5,7 +5,7 @@
 
 On Windows, and without a compiler or libnghttp2, pip builds neither: HTTP/2 then runs on h2, which is slower.
 ETCDKIT_NO_EXTENSIONS=1 forces that. tools/setup.sh sets it, and compiles in a step of its own, which keeps its results.
-ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/internals/design.md.
+Why, and what it brings: docs/internals/design.md.
 
 This file is also the build backend: that of setuptools, except that it asks only for the compilers that will run.
 """
@@ -65,7 +65,7 @@ def wants_extensions() -> bool:
 
 
 def wants_mypyc() -> bool:
-    return (os.environ.get("ETCDKIT_PURE") or os.environ.get("ETCDPY_PURE") or "0") == "0"
+    return (os.environ.get("ETCDKIT_PURE") or "0") == "0"
 
 
 def get_requires_for_build_wheel(config_settings: object = None) -> list[str]:

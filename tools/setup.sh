@@ -8,7 +8,7 @@
 # and without a compiler or a header it compiles nothing.
 #
 # ETCDKIT_PURE=1 compiles no modules with mypyc, which helps to edit or debug them. It is remembered until ETCDKIT_PURE=0
-# compiles them again, or fails if it cannot. ETCDPY_PURE is another name for it.
+# compiles them again, or fails if it cannot.
 #
 # PYTHON names the interpreter of a new .venv. CPPFLAGS and LDFLAGS tell the compiler where else libnghttp2 is.
 set -eu
@@ -78,10 +78,6 @@ install_libraries() {
   extra='[server]'
   [ "$want" = dev ] && extra='[dev]'
   echo "installing the libraries of etcdkit$extra into .venv"
-  # That distribution owns the same programs, and the package etcdpy.
-  if compgen -G '.venv/lib/*/site-packages/etcdpy-*.dist-info' >/dev/null; then
-    pip uninstall -y etcdpy
-  fi
   # Not pip's build: it begins from nothing each time.
   ETCDKIT_NO_EXTENSIONS=1 pip install --editable ".$extra"
   mark_done "$want" "$libraries"
@@ -183,8 +179,7 @@ install_libraries &
 libraries_job=$!
 
 remembered=.venv/.etcdkit-pure
-choice=${ETCDKIT_PURE:-${ETCDPY_PURE:-}}
-unset ETCDPY_PURE
+choice=${ETCDKIT_PURE:-}
 case "$choice" in
   "") ;;
   0) rm -f "$remembered" ;;

@@ -123,7 +123,6 @@ def test_pure_python_is_remembered_until_it_is_turned_off(set_up) -> None:
     assert set_up("dev") == ["uncompiled"]
     assert set_up("dev", ETCDKIT_PURE="0") == ["mypyc"]
     assert set_up("dev") == []
-    assert set_up("dev", ETCDPY_PURE="1") == ["binding", "uncompiled"]
 
 
 def test_mypy_is_downloaded_only_when_it_compiles(set_up, tmp_path):
