@@ -15,8 +15,6 @@ from __future__ import annotations
 
 import dataclasses
 import os
-import sys
-import warnings
 from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any, Final
@@ -30,6 +28,8 @@ from etcdkit.storage.commit_rules import BATCH_INTERVAL_SECONDS_DEFAULT
 PEER_URL_DEFAULT: Final = "http://localhost:2380"
 CLIENT_URL_DEFAULT: Final = "http://localhost:2379"
 INITIAL_CLUSTER_DEFAULT: Final = f"{NAME_DEFAULT}={PEER_URL_DEFAULT}"
+
+_STRICT_TYPES: Final[dict[object, tuple[type, ...]]] = {"int": (int,), "bool": (bool,), "int | None": (int, type(None))}
 
 BACKEND_BATCH_LIMIT_DEFAULT: Final = 10_000
 # gRPC's own defaults, for settings that etcd does not set.
@@ -216,7 +216,7 @@ class Config(ServerSettings):
         for name, is_enabled in parse_gates(self.feature_gates).items():
             if name in GATES:
                 object.__setattr__(self, GATES[name].field, is_enabled)
-        self._convert_types()
+        self._check_types()
         # A program that embeds a member passes no parser, and an unknown word must not open the dashboard.
         flag = BY_NAME["enable-dashboard"]
         try:
@@ -224,23 +224,12 @@ class Config(ServerSettings):
         except ValueError:
             raise ValueError(f"invalid enable_dashboard {self.enable_dashboard!r}; {choices_text(flag)}") from None
 
-    def _convert_types(self) -> None:
-        """Programs pass values such as 1e4 or None. Compiled code accepts only the declared type."""
+    def _check_types(self) -> None:
+        """Compiled code would refuse a value such as 1e4 or None much later, and without the setting's name."""
         for field in fields(Config):
             value = getattr(self, field.name)
-            if field.type in ("int", "int | None") and isinstance(value, float) and value.is_integer():
-                object.__setattr__(self, field.name, int(value))
-            elif field.type == "bool" and value in (0, 1):
-                object.__setattr__(self, field.name, bool(value))
-            elif field.default is False and value is None:  # None must not turn off what is on by default
-                object.__setattr__(self, field.name, False)
-        # Earlier releases accepted even more for these.
-        for name in ("snapshot_count", "snapshot_catchup_entries", "max_snapshots", "max_wals"):
-            count = getattr(self, name)
-            if count is None or isinstance(count, float):
-                object.__setattr__(self, name, int(min(count or 0, sys.maxsize)))
-        for name in ("client_skip_client_san_verification", "peer_skip_client_san_verification"):
-            object.__setattr__(self, name, bool(getattr(self, name)))
+            if field.type in _STRICT_TYPES and not isinstance(value, _STRICT_TYPES[field.type]):
+                raise TypeError(f"{field.name} must be {field.type}, not {value!r}")
 
     @property
     def may_drop_v2_content(self) -> bool:
@@ -260,11 +249,6 @@ class Config(ServerSettings):
     @property
     def member_path(self) -> Path:
         return self.data_path / "member"
-
-    @property
-    def snap_path(self) -> Path:
-        warnings.warn('Config.snap_path is deprecated: use member_path / "snap"', DeprecationWarning, stacklevel=2)
-        return self.member_path / "snap"
 
     @property
     def wal_path(self) -> Path:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import sys
 from pathlib import Path
 
 import pytest
@@ -18,36 +17,27 @@ def test_paths() -> None:
     assert Config(data_dir="d", wal_dir="w").wal_path == Path("w")
 
 
-def test_the_properties_of_the_first_release_remain():
+def test_what_follows_from_the_settings():
     config = Config(data_dir="d", heartbeat_interval_ms=50, election_timeout_ms=2000, quota_backend_bytes=7)
 
     assert (config.election_ticks, config.tick_seconds) == (40, 0.05)
     assert (config.quota_bytes, config.request_timeout_seconds) == (7, 9)
-    with pytest.warns(DeprecationWarning, match="use member_path"):
-        assert config.snap_path == Path("d/member/snap")
 
 
 @pytest.mark.parametrize(
-    ("name", "given", "expected"),
+    ("name", "given", "kind"),
     [
-        ("snapshot_count", 1e4, 10_000),
-        ("snapshot_count", float("inf"), sys.maxsize),
-        ("snapshot_catchup_entries", 5e3, 5_000),
-        ("max_snapshots", 5.0, 5),
-        ("max_wals", None, 0),
-        ("client_cert_auth", None, False),
-        ("memory_limit_bytes", 2e9, 2_000_000_000),
-        ("compaction_batch_limit", 1e3, 1_000),
-        ("quota_backend_bytes", 8e9, 8_000_000_000),
-        ("unsafe_no_fsync", 1, True),
-        ("client_skip_client_san_verification", None, False),
-        ("peer_skip_client_san_verification", 1, True),
+        ("snapshot_count", 1e4, "int"),
+        ("max_wals", None, "int"),
+        ("memory_limit_bytes", 2e9, "int . None"),
+        ("client_cert_auth", None, "bool"),
+        ("unsafe_no_fsync", "false", "bool"),
+        ("peer_skip_client_san_verification", 1, "bool"),
     ],
 )
-def test_values_that_earlier_releases_accepted_get_the_declared_type(name, given, expected):
-    value = getattr(Config(**{name: given}), name)
-
-    assert (value, type(value)) == (expected, type(expected))
+def test_a_value_of_another_type_is_refused_with_its_name(name, given, kind):
+    with pytest.raises(TypeError, match=f"{name} must be {kind}, not {given!r}"):
+        Config(**{name: given})
 
 
 def test_a_member_is_there_when_its_log_is(tmp_path: Path) -> None:
