@@ -15,7 +15,6 @@ from concurrent.futures import Future
 from typing import Any, Final, TypeVar
 
 from etcdkit.base.host.system import find_port_owners
-from etcdkit.base.thread_pool import with_thread_pool
 from etcdkit.throwaway.ports import HOST
 
 READ_BYTES: Final = 64 * 1024
@@ -48,9 +47,7 @@ class Links:
         self._healed: asyncio.Event
         self._over: asyncio.Event
         started: Future[asyncio.AbstractEventLoop] = Future()
-        self._thread = threading.Thread(
-            target=lambda: asyncio.run(with_thread_pool(self._run(started))), name="links", daemon=True
-        )
+        self._thread = threading.Thread(target=lambda: asyncio.run(self._run(started)), name="links", daemon=True)
         self._thread.start()
         self._loop = started.result()
 

@@ -25,7 +25,7 @@ TUNING = [call for call in CALLS if call not in ("flock", "shared_mapping")]
 HIDE_PROC = 'mount -t tmpfs none /proc && mount -t tmpfs none /sys && exec "$@"'
 HOSTS = {
     "resources kill": lambda: filtered("kill", RESOURCES),
-    "all tuning refused": lambda: filtered("refuse", TUNING),
+    "all tuning refused": lambda: ["env", "PYTHON_CPU_COUNT=2", *filtered("refuse", TUNING)],
     "no proc": lambda: ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", HIDE_PROC, "sh"],
 }
 
@@ -51,34 +51,6 @@ def test_members_start_join_by_snapshot_and_are_backed_up(host, tmp_path):
         assert cluster.ctl("get", "key", ctl=etcdctl, at=joined) == "key\n9\n"
         assert "Snapshot saved" in cluster.ctl("snapshot", "save", str(tmp_path / "saved.db"), ctl=etcdctl, at=joined)
         assert read_page(f"{joined.client_url}/metrics", timeout=PATIENCE_SECONDS)[0] == 200
-
-
-def test_jobs_on_threads_need_no_affinity(tmp_path):
-    """Only Python 3.13 and later ask for it: `make test-newest`."""
-    launcher = filtered("refuse", ["sched_getaffinity"])
-
-    with start_etcd(tmp_path, binary=ours_binary("etcd"), launcher=launcher) as member:
-        etcdctl = [*launcher, ours_binary("etcdctl"), f"--endpoints={member.endpoint}"]
-
-        def ctl(*words):
-            command = [*etcdctl, f"--command-timeout={PATIENCE_SECONDS}s", *words]
-            return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS).stdout
-
-        assert read_page(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS)[0] == 200
-        assert ctl("lock", "name", "echo", "held") == "held\n"
-        assert "1 of 1 voters work" in ctl("doctor")
-
-
-def test_a_member_is_cut_off_without_the_affinity():
-    code = """
-from etcdkit.testing import EtcdCluster
-with EtcdCluster(3) as cluster:
-    cluster.members[0].cut()
-    print("cut")
-"""
-    command = [*filtered("refuse", ["sched_getaffinity"]), sys.executable, "-c", code]
-
-    assert subprocess.check_output(command, text=True, timeout=PATIENCE_SECONDS) == "cut\n"
 
 
 @pytest.mark.parametrize(

@@ -23,7 +23,6 @@ from etcdkit.admin.doctor.facts import ClusterFacts
 from etcdkit.admin.doctor.standby import find_lag
 from etcdkit.admin.doctor.survey import Survey
 from etcdkit.base.display.key_text import safe_text
-from etcdkit.base.thread_pool import with_thread_pool
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
@@ -89,7 +88,7 @@ def _run_checks(
     access: ClusterAccess, flags: Mapping[str, str], checks: list[str], limits_hashes: bool
 ) -> tuple[ClusterFacts, list[Finding]]:
     facts = ClusterFacts(now=time.time(), endpoints=access.endpoints, flags=flags, variables=os.environ, checks=checks)
-    asyncio.run(with_thread_pool(Survey(access, facts, limits_hashes=limits_hashes).run()))
+    asyncio.run(Survey(access, facts, limits_hashes=limits_hashes).run())
     found = [replace(finding, check=name) for name in checks for finding in CHECKS[name](facts)]
     found += [replace(finding, check=NOT_CHECKED) for finding in check_is_complete(facts, found)]
     return facts, found

@@ -67,13 +67,11 @@ def _run_member(prepared: Prepared) -> int:
     # Imported here because help and errors need no event loop.
     import uvloop
 
-    from etcdkit.base.thread_pool import with_thread_pool
-
     keep_freed_memory()
     received: list[signal.Signals] = []
     code = EXIT_REFUSED
     try:
-        code = uvloop.run(with_thread_pool(_serve_until_signal(prepared, received)))
+        code = uvloop.run(_serve_until_signal(prepared, received))
     finally:
         close_logger(prepared.log)
     if received:

@@ -77,14 +77,12 @@ def _take_start(words: list[str], proxy: Proxy) -> bool:
 def _serve(proxy: Proxy, flags: ParsedFlags, arguments: Sequence[str]) -> int:
     import uvloop
 
-    from etcdkit.base.thread_pool import with_thread_pool
-
     log = build_logger(level="debug" if proxy.name == GRPC_PROXY and flags.boolean("debug") else "info")
     log_info(log, "Running: ", args=list(arguments))
     exit_on_interrupt()
     try:
         work = _start_gateway(flags, log) if proxy.name == GATEWAY else _start_grpc_proxy(flags, log)
-        uvloop.run(with_thread_pool(work))
+        uvloop.run(work)
     except (StartError, OSError) as error:
         _complain(error)
     finally:

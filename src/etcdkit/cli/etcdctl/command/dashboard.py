@@ -14,7 +14,6 @@ from typing import Final
 
 from etcdkit.api.dashboard.app import PREFIX, Dashboard
 from etcdkit.api.dashboard.guard import Guard
-from etcdkit.base.thread_pool import with_thread_pool
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.dashboard.certificate import find_certificate_user
 from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
@@ -30,7 +29,7 @@ def run(session: Session) -> None:
     if session.words or not 0 <= port <= PORT_MAX:
         raise Exit(BAD_ARGS, "dashboard command accepts no arguments, and a port up to 65535")
     session.settle()
-    asyncio.run(with_thread_pool(_serve(session, port)))
+    asyncio.run(_serve(session, port))
 
 
 async def _serve(session: Session, port: int) -> None:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go.text import to_text
-from etcdkit.base.thread_pool import with_thread_pool
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.inherited import inherited_variables
 from etcdkit.cli.etcdctl.child import ChildError, check_exit_code
@@ -33,7 +32,7 @@ def run(session: Session) -> None:
         raise Exit(BAD_ARGS, "lock takes a lock name argument and an optional command to execute")
     session.printer()
     session.pass_context_on(session.words[1:])
-    asyncio.run(with_thread_pool(_lock(session, session.arguments[0], session.words[1:])))
+    asyncio.run(_lock(session, session.arguments[0], session.words[1:]))
 
 
 async def _lock(session: Session, name: bytes, command: list[str]) -> None:
