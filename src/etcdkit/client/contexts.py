@@ -17,10 +17,10 @@ import tomllib
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Final
 
+from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.base.go.duration import parse_nanoseconds
 from etcdkit.base.go.text import GoError
 from etcdkit.base.password_file import read_password
-from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.client.rpc.endpoint import Endpoint
 
 # Enough for thousands of contexts.
@@ -95,10 +95,10 @@ def rival_variables(name: str, environment: Mapping[str, str]) -> list[str]:
 def _read_password_file(path: str, place: str) -> str:
     try:
         password = read_password(path).decode()
+    except (NotUtf8Error, UnicodeDecodeError):
+        raise ValueError(f"{place}: {NotUtf8Error(path)}") from None
     except OSError as error:
         raise ValueError(f"{place} cannot be read: {(error.strerror or str(error)).lower()}") from None
-    except UnicodeDecodeError:
-        raise ValueError(f"{place} is in an unknown encoding; save it as UTF-8") from None
     if not password:
         raise ValueError(f"{place} has an empty first line")
     return password
@@ -114,6 +114,8 @@ class ContextFile:
                 content = file.read(FILE_BYTES_MAX + 1)
                 self._mode = os.fstat(file.fileno()).st_mode
             self.tables = _parse_tables(content)
+        except UnicodeError:
+            raise ValueError(str(NotUtf8Error(self.path))) from None
         except OSError as error:
             raise ValueError(f"cannot read the contexts in {self.path}: {(error.strerror or '').lower()}") from None
         except (ValueError, RecursionError) as error:
@@ -157,8 +159,9 @@ def _find_path(environment: Mapping[str, str]) -> str:
 def _parse_tables(content: bytes) -> dict[str, dict[str, object]]:
     if len(content) > FILE_BYTES_MAX:
         raise ValueError(f"the file is larger than {FILE_BYTES_MAX} bytes")
-    # A comment may be in a legacy encoding. `_flag_text` refuses a value that is.
-    text = content.decode(detect_encoding(content), "replace")
+    if b"\0" in content:  # UTF-16 without its mark is often valid UTF-8
+        raise UnicodeError
+    text = content.decode("utf-8-sig")
     if dotted := _DOTTED_NAME.search(text):
         line = text.count("\n", 0, dotted.start()) + 1
         raise ValueError(f"line {line} has a name with more than {NAME_DOTS_MAX} dots")
@@ -186,8 +189,6 @@ def _flag_text(key: str, value: object, folder: str) -> str:
         raise ValueError(f"{key} must be {kind}")
     if not value:
         raise ValueError(f"{key} is empty")
-    if "\N{REPLACEMENT CHARACTER}" in value:
-        raise ValueError(f"{key} is in an unknown encoding; save the file as UTF-8")
     if kind == _TEXT:
         return value
     if kind == _PATH and min(value) >= " ":  # "certs\new.pem" has a line break

@@ -16,11 +16,11 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import codecs
 import logging
 from contextlib import suppress
 from typing import Final
 
+from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.base.errors import EtcdError, RoleAlreadyExist, Stopped, UserAlreadyExist
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.password_file import read_password
@@ -54,7 +54,8 @@ def load_password(config: Config, log: logging.Logger) -> bytes | StartError:
         password = read_password(path)
         _check_password(password)
     except (OSError, ValueError) as error:
-        fault = StartError(f"{FLAG}: cannot use {path}: {getattr(error, 'strerror', None) or error}")
+        reason = f"cannot use {path}: {getattr(error, 'strerror', None) or error}"
+        fault = StartError(f"{FLAG}: {error if isinstance(error, NotUtf8Error) else reason}")
         if config.initial_cluster_state == "new" and not config.has_wal:
             raise fault from None
         log_warn(log, str(fault))
@@ -72,10 +73,8 @@ def _check_password(password: bytes) -> None:
         raise ValueError("its first line is empty")
     if len(password) > PASSWORD_BYTES_MAX:
         raise ValueError(f"the password is longer than {PASSWORD_BYTES_MAX} bytes")
-    if password.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):  # without a zero byte, it was not decoded
-        raise ValueError("it seems to be in UTF-16; save it as UTF-8")
-    if b"\0" in password or b"\r" in password:
-        raise ValueError("the password has a zero byte or a carriage return")
+    if b"\r" in password:
+        raise ValueError("the password has a carriage return")
 
 
 class InitialRoot:

@@ -72,7 +72,7 @@ def test_what_an_import_writes_and_counts(client, ctl, tmp_path):
     fill(client, dict.fromkeys(["new", "changed", "equal", "expiring"], "old"))
     client.put("lock", "", ttl=900)
     file = tmp_path / "export"
-    file.write_text(ctl("export").out * 2, encoding="utf-16", newline="\r\n")
+    file.write_text(ctl("export").out * 2, encoding="utf-8-sig", newline="\r\n")
     client.delete("new"), client.delete("lock"), client.put("expiring", "old", ttl=900)
     fill(client, {"changed": "later", "other": "later"})
     before = client.read_all()

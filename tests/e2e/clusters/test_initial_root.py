@@ -285,7 +285,7 @@ def test_a_restored_cluster_is_not_changed(tmp_path, has_flag, commands, stays_o
         (b"\r\nsecret\n", "its first line is empty"),
         ("é".encode() * 37, "longer than 72 bytes"),
         (None, "No such file"),
-        ("слон".encode("utf-16"), "UTF-16"),
+        ("слон".encode("utf-16"), "save it as UTF-8"),
     ],
 )
 def test_a_bad_password_stops_a_new_member_before_it_writes(tmp_path, content, fault):

@@ -50,7 +50,7 @@ def test_the_keys_are_the_global_flags():
     assert ours == {flag.name: flag.kind for flag in GLOBAL_FLAGS} | {"password-file": flags.STRING}
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_the_password_comes_from_a_file(write, encoding):
     path = write(f'{PROD}user = "app"\npassword-file = "secret"', mode=0o644)
     (path.parent / "secret").write_bytes("zoë: 1\r\n".encode(encoding))
@@ -59,13 +59,15 @@ def test_the_password_comes_from_a_file(write, encoding):
     assert Client(context="prod").options.password == "zoë: 1".encode()
 
 
-@pytest.mark.parametrize(("content", "text"), [(None, "no such file"), (b"\n", "empty"), (b"zo\xeb", "encoding")])
+@pytest.mark.parametrize(
+    ("content", "text"), [(None, "no such file"), (b"\n", "empty"), (b"zo\xeb", "as UTF-8"), (b"a\0", "as UTF-8")]
+)
 def test_a_bad_password_file_matters_only_if_it_is_needed(write, content, text):
     path = write(f'{PROD}user = "app"\npassword-file = "secret"')
     if content is not None:
         (path.parent / "secret").write_bytes(content)
 
-    with pytest.raises(ValueError, match=f"context 'prod': password-file .*{text}"):
+    with pytest.raises(ValueError, match=f"context 'prod': password-file.*{text}"):
         read()
     assert "password" not in {*read(given=["user"]), *read(given=["password"])}
 
@@ -77,7 +79,7 @@ def test_a_context_has_one_password(write):
         read()
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 @pytest.mark.parametrize("newline", ["\n", "\r\n"])
 def test_the_file_is_read_as_editors_save_it(write, encoding, newline):
     write(f'{PROD}user = "zoë:a:b "\nhex = true\nmax-recv-bytes = 1_000'.replace("\n", newline).encode(encoding))
@@ -91,12 +93,12 @@ def test_the_file_is_read_as_editors_save_it(write, encoding, newline):
     }
 
 
-def test_a_legacy_encoding_is_harmless_in_a_comment_and_refused_in_a_value(write):
-    write(f'# Zürich\n{PROD}[other]\npassword = "é"'.encode("cp1252"))
+@pytest.mark.parametrize("encoding", ["cp1252", "utf-16", "utf-16-be", "utf-32"])
+def test_another_encoding_is_refused(write, encoding):
+    write(f'{PROD}password = "{SECRET}é"'.encode(encoding))
 
-    assert read() == {"endpoints": "a:1,b:2"}
-    with pytest.raises(ValueError, match="password is in an unknown encoding"):
-        read("other")
+    with pytest.raises(ValueError, match=r"contexts\.toml is not in UTF-8; save it as UTF-8$"):
+        read()
 
 
 @pytest.mark.parametrize(

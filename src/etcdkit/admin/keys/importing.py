@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.admin.errors import AdminError, FileError, file_errors
 from etcdkit.admin.keys.bulk import BulkClient, PathOrFile, ShowProgress, name_of, show_nothing
 from etcdkit.admin.keys.spool import KeySpool, open_spool
+from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.base.display.key_text import key_text
 from etcdkit.base.errors import PERMISSION_DENIED, EtcdError, NoSpace, PossiblyApplied, TooManyOps
 from etcdkit.client.keys.export_file import ExportedKey, InvalidLine, read_export
@@ -84,6 +85,8 @@ def fill_spool(spool: KeySpool, file: PathOrFile, namespace: bytes, show: ShowPr
                 spool.add(found)
                 if size:
                     show("reading", source.tell(), size)
+        except NotUtf8Error:
+            raise FileError(f"{NotUtf8Error(name_of(file))}. Nothing was written") from None
         except InvalidLine as error:
             raise AdminError(f"{error}. Nothing was written") from None
 

@@ -5,7 +5,7 @@
         context.load_verify_locations(name)
 
 As in Go, text around the blocks, empty lines and spaces are ignored, lines have any length, and a block that is cut or
-is no base64 is skipped. Beyond Go: any Unicode encoding, byte order marks, any line ends, and indented blocks.
+is no base64 is skipped. Beyond Go: byte order marks of UTF-8, any line ends, and indented blocks.
 """
 
 from __future__ import annotations
@@ -17,13 +17,19 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Final, NamedTuple
 
+from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.base.host import system
-from etcdkit.base.text_encoding import detect_encoding
 
 # A bundle of all public CAs has about 0.3 MB.
 PEM_BYTES_MAX: Final = 16 * 1024 * 1024
 _BOUNDARY: Final = re.compile(r"-----(BEGIN|END) ([A-Z0-9 .]{1,64})-----")
 _LINE_CHARACTERS: Final = 64
+
+
+def check_encoding(content: bytes, path: str) -> None:
+    """Raise NotUtf8Error if a block is in UTF-16 or UTF-32. It would pass as text around the blocks, and be lost."""
+    if content.replace(b"\0", b"").count(b"-----BEGIN") > content.count(b"-----BEGIN"):
+        raise NotUtf8Error(path)
 
 
 def normalize_pem(content: bytes) -> bytes:
@@ -33,7 +39,7 @@ def normalize_pem(content: bytes) -> bytes:
 
 def read_blocks(content: bytes) -> list[bytes | None]:
     """Return each block of a PEM file in the strict form; None for a damaged one."""
-    text = content.decode(detect_encoding(content), errors="replace")
+    text = content.decode("utf-8-sig", errors="replace")  # the text around the blocks may have any bytes
     blocks: list[bytes | None] = []
     begin: re.Match[str] | None = None
     for boundary in _BOUNDARY.finditer(text):
@@ -99,4 +105,6 @@ class PemFile(NamedTuple):
 def read_pem(path: str) -> PemFile:
     """Raise OSError."""
     with open(path, "rb") as file:
-        return PemFile(path, normalize_pem(file.read(PEM_BYTES_MAX)))
+        content = file.read(PEM_BYTES_MAX)
+    check_encoding(content, path)
+    return PemFile(path, normalize_pem(content))

@@ -10,6 +10,13 @@ from contextlib import suppress
 from etcdkit.base.host import system
 
 
+class NotUtf8Error(OSError):
+    """A text file has another encoding. It is an OSError, because callers treat it like a file that cannot be read."""
+
+    def __init__(self, path: str = "the file") -> None:
+        super().__init__(f"{path} is not in UTF-8; save it as UTF-8")
+
+
 def open_private(path: str, flags: int) -> int:
     """An `opener` for `open`: only the owner may read a file that it creates."""
     return os.open(path, flags, 0o600)

@@ -6,6 +6,7 @@ import ssl
 import sys
 from collections.abc import Callable
 
+from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.transport.dial.context import load_key_pair, make_context, without_added_cas
 from etcdkit.transport.dial.renewal import ClientFiles, ClientPems
@@ -20,6 +21,8 @@ def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.
         raise Exit(BAD_ARGS, f"KeyFile and CertFile must both be present[key: {key}, cert: {cert}]")
     try:
         files = ClientFiles(ca=authority, cert=cert, key=key, warn=_warn)
+    except NotUtf8Error as error:
+        raise Exit(BAD_ARGS, f"tls: {error}") from None
     except OSError as error:
         raise Exit(BAD_ARGS, f"open {error.filename}: {(error.strerror or '').lower()}") from None
     for file, kind in ((files.first.cert, "certificate"), (files.first.key, "key")):

@@ -16,20 +16,17 @@ from __future__ import annotations
 import io
 import json
 from binascii import a2b_base64, b2a_base64
-from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any, BinaryIO, Final, NamedTuple
+from collections.abc import Generator, Iterator, Sequence
+from contextlib import closing
+from typing import Any, BinaryIO, Final, NamedTuple
 
-from etcdkit.base.text_encoding import detect_encoding
+from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.pb import kv_pb2
-
-if TYPE_CHECKING:
-    from _typeshed import WriteableBuffer
 
 # Enough for a value of 48 MiB; upstream advises against requests above 10 MiB.
 LINE_CHARACTERS_MAX: Final = 64 * 1024 * 1024
 # With the byte order marks of files that were joined, and the end-of-file mark that Windows' `copy` adds.
 _PADDING: Final = " \t\n\f\v\xa0\ufeff\x1a"
-_MARK_BYTES_MAX: Final = 4
 _BEGIN: Final = "export_begin"
 _END: Final = "export_end"
 _LINE_END: Final = b"}\n"
@@ -92,14 +89,12 @@ def error_line(text: str) -> bytes:
 def read_export(file: BinaryIO, namespace: bytes = b"") -> Iterator[ExportedKey]:
     """Yield the keys of a file or a pipe, also after an editor or a shell has saved it. Raise InvalidLine.
 
-    Raise OSError if the file cannot be read.
+    Raise OSError if the file cannot be read, or is not in UTF-8.
     """
-    source = _PeekedFile(file)
-    with io.TextIOWrapper(io.BufferedReader(source), detect_encoding(source.head), errors="replace") as lines:
-        line, is_empty = 0, True
-        unended = 0  # the marks of a beginning, less those of an end
-        while text := lines.readline(LINE_CHARACTERS_MAX + 1):
-            line += 1
+    line, is_empty = 0, True
+    unended = 0  # the marks of a beginning, less those of an end
+    with closing(_read_lines(file)) as lines:
+        for line, text in enumerate(lines, 1):
             if len(text) > LINE_CHARACTERS_MAX:
                 raise InvalidLine(line, f"it has more than {LINE_CHARACTERS_MAX} characters")
             if text := text.strip(_PADDING):
@@ -113,6 +108,23 @@ def read_export(file: BinaryIO, namespace: bytes = b"") -> Iterator[ExportedKey]
         found, missing = (_BEGIN, _END) if unended > 0 else (_END, _BEGIN)
         advice = f'To import a part on purpose, remove "{found}"'
         raise InvalidLine(line, f'the file ends, and an export has no "{missing}", so keys are missing. {advice}')
+
+
+def _read_lines(file: BinaryIO) -> Generator[str]:
+    lines = io.TextIOWrapper(file, "utf-8-sig")
+    try:
+        while text := lines.readline(LINE_CHARACTERS_MAX + 1):
+            if "\0" in text[:2]:  # UTF-16 without its mark is valid UTF-8
+                raise NotUtf8Error
+            yield text
+    except UnicodeDecodeError:
+        raise NotUtf8Error from None
+    except OSError:
+        raise
+    except Exception as error:  # For a cut or corrupt file, gzip, lzma and zipfile each have their own errors.
+        raise OSError(str(error)) from error
+    finally:
+        lines.detach()  # The caller's file stays open.
 
 
 def _parse_line(text: str, line: int) -> dict[str, Any]:
@@ -142,31 +154,3 @@ def _decode_field(fields: dict[str, str], name: str, line: int) -> bytes:
         return a2b_base64(fields[name], strict_mode=True)
     except (TypeError, ValueError):
         raise InvalidLine(line, f'the field "{name}" is not base64') from None
-
-
-class _PeekedFile(io.RawIOBase):
-    """Shows the first bytes of a pipe before they are read. Closing it leaves the caller's file open."""
-
-    def __init__(self, file: BinaryIO) -> None:
-        self._file = file
-        self.head = b""
-        while len(self.head) < _MARK_BYTES_MAX and (byte := self._read(1)):
-            self.head += byte
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: WriteableBuffer, /) -> int:
-        room = memoryview(buffer)
-        data = self.head[: len(room)] or self._read(len(room))
-        self.head = self.head[len(data) :]
-        room[: len(data)] = data
-        return len(data)
-
-    def _read(self, size: int) -> bytes:
-        try:
-            return self._file.read(size)
-        except OSError:
-            raise
-        except Exception as error:  # For a cut or corrupt file, gzip, lzma and zipfile each have their own errors.
-            raise OSError(str(error)) from error

@@ -9,7 +9,7 @@ from typing import Final
 
 from etcdkit.base.errors import AuthError, AuthFailed, EtcdError, UserEmpty, UserNotFound
 from etcdkit.base.go.urls import parse_url
-from etcdkit.base.password_file import read_password  # the chart imports it from here, where all images have it
+from etcdkit.base.password_file import read_password
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.settings.config import Config
 from etcdkit.pb import rpc_pb2

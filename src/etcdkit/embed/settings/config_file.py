@@ -10,21 +10,17 @@ value, with the error texts of Go's JSON decoder. The value itself is parsed and
 No key is dropped in silence. One that is not read causes a warning, because files for other versions have such keys.
 It stops the start if Go's etcd would act on it, or if it is, or looks like, a setting about access that does not hold.
 
-The file is in UTF-8, UTF-16 or UTF-32, with any line ends; comments may be in any code page.
-
 Upstream: embed.ConfigFromFile.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
 from etcdkit.base.go.text import quote_text
-from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.embed.settings.errors import ConfigError
 from etcdkit.embed.settings.file_keys import (
     KEYS,
@@ -37,7 +33,7 @@ from etcdkit.embed.settings.file_keys import (
 )
 from etcdkit.embed.settings.flag_table import OURS, ServerFlag
 from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedServerFlags, choices_text, parse_value
-from etcdkit.embed.settings.go_yaml import find_dropped_keys, find_line_with, load_document
+from etcdkit.embed.settings.go_yaml import EncodingError, find_anchored_keys, find_dropped_keys, load_document
 
 # A configuration has a page or two; a larger file is a mistake.
 FILE_BYTES_MAX: Final = 1024 * 1024
@@ -62,8 +58,8 @@ class ConfigFileExit(Exception):
 
 def read_config_file(path: str) -> ParsedServerFlags:
     """Return the settings of the file. Raise ConfigError or ConfigFileExit."""
-    text = _read(path)
-    document = _load(text)
+    content = _read(path)
+    document = _load(content, path)
     if document is None:
         document = {}
     if not isinstance(document, dict):
@@ -75,10 +71,11 @@ def read_config_file(path: str) -> ParsedServerFlags:
             _set(parsed, key, value)
     unknown = [(key, value) for key, value in settings if key not in KEYS]
     ignored = list(unknown)
-    for key, value, line in find_dropped_keys(text):
+    for key, value, line in find_dropped_keys(content):
         ignored.append((key.lower(), value))
         parsed.warn("ignoring a key that is repeated below, or is not in the first document", key=key, line=line)
-    anchored = set(re.findall(r"(?m)^[ .]*([\w-]+): +&", text.lower()))  # templates; their keys count where used
+    # Templates; their keys count where they are used.
+    anchored = {key.lower().rpartition(".")[2] for key in find_anchored_keys(content)}
     for key, value in ignored:  # grows by the keys of ignored maps
         if len(ignored) > UNKNOWN_KEYS_MAX:
             raise ConfigError(f"{Path(path)}: more than {UNKNOWN_KEYS_MAX} unknown keys")
@@ -156,7 +153,7 @@ def _find_lost_keys(parsed: ParsedServerFlags, key: str, value: object, candidat
     return lost
 
 
-def _read(path: str) -> str:
+def _read(path: str) -> bytes:
     try:
         with open(path, "rb") as file:
             content = file.read(FILE_BYTES_MAX + 1)
@@ -166,41 +163,15 @@ def _read(path: str) -> str:
         raise ConfigError(f"open {path}: {(error.strerror or str(error)).lower()}") from None
     if len(content) > FILE_BYTES_MAX:
         raise ConfigError(f"{Path(path)}: larger than {FILE_BYTES_MAX} bytes")
-    return _decode(content)
+    return content
 
 
-def _decode(content: bytes) -> str:
-    encoding = detect_encoding(content)
+def _load(content: bytes, path: str) -> Any:
     try:
-        return content.decode(encoding)
-    except UnicodeDecodeError:
-        text = content.decode(encoding, errors="replace")
-    # Probably a code page such as Windows-1252. Nothing says which one, but in comments it does not matter.
-    line = find_line_with(text, "\N{REPLACEMENT CHARACTER}")
-    if line is not None:
-        raise ConfigError(
-            "error converting YAML to JSON: yaml: invalid leading UTF-8 octet",
-            f"line {line} has a character in an unknown encoding; save the file as UTF-8",
-        )
-    return text
-
-
-def _load(text: str) -> Any:
-    try:
-        return load_document(text)
+        return load_document(content)
     except ValueError as error:
-        raise ConfigError(f"error converting YAML to JSON: {error}", _find_invisible_cause(text)) from None
-
-
-def _find_invisible_cause(text: str) -> str:
-    """Return advice if the text has a character that looks like a space, but is none for YAML."""
-    for number, line in enumerate(text.splitlines(), 1):
-        content = line.partition("#")[0]
-        if content.strip() and content.lstrip(" ").startswith("\t"):
-            return f"line {number} is indented with a tab; YAML needs spaces"
-        if "\N{NO-BREAK SPACE}" in content:
-            return f"line {number} has a no-break space (U+00A0); YAML needs an ordinary one"
-    return ""
+        advice = f"save {path} as UTF-8, without control characters" if isinstance(error, EncodingError) else ""
+        raise ConfigError(f"error converting YAML to JSON: {error}", advice) from None
 
 
 def _json_kind(value: object) -> str:

@@ -17,6 +17,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 from decimal import Decimal
+from itertools import pairwise
 from typing import Any, Final
 
 import yaml
@@ -54,6 +55,10 @@ _MERGE: Final = "tag:yaml.org,2002:merge"
 _SCALARS: Final = ("bool", "int", "float", "null", "timestamp")
 
 
+class EncodingError(ValueError):
+    """The bytes are no text in UTF-8, or in UTF-16 with its mark."""
+
+
 class GoLoader(_Base):  # type: ignore[misc]
     """PyYAML's safe loader with go-yaml's rules for unquoted words."""
 
@@ -72,28 +77,30 @@ for _tag in (_PLAIN, _MERGE, *(f"tag:yaml.org,2002:{name}" for name in _SCALARS)
     GoLoader.add_constructor(_tag, lambda loader, node: read_plain(node.value))
 
 
-def load_document(text: str) -> Any:
+def load_document(content: bytes) -> Any:
     """Return the document as JSON values. Raise ValueError with the text of Go's libraries."""
-    _check_size(text)
+    _check_size(content)
     try:
-        loader = GoLoader(text)
+        loader = GoLoader(content)
         try:
             return loader.get_data()
         finally:
             loader.dispose()
     except yaml.MarkedYAMLError as error:
         raise ValueError(f"yaml: {_place(error)}{error.problem}") from None
+    except yaml.reader.ReaderError as error:
+        raise EncodingError(f"yaml: {error.reason}") from None
     except yaml.YAMLError as error:
         raise ValueError(f"yaml: {error}") from None
 
 
-def _check_size(text: str) -> None:
+def _check_size(content: bytes) -> None:
     """Raise ValueError if the documents, with their aliases expanded, exceed the limits. This builds no value."""
     count = 0
     sizes: dict[str | None, int] = {}  # by anchor
     unfinished: list[tuple[str | None, int]] = []  # of each open map or list: its anchor, and the count before it
     with suppress(yaml.YAMLError):  # the loader reports it, if it is in the first document
-        for event in yaml.parse(text, Loader=GoLoader):
+        for event in yaml.parse(content, Loader=GoLoader):
             if isinstance(event, yaml.AliasEvent):
                 if any(anchor == event.anchor for anchor, _ in unfinished):
                     raise ValueError(f"yaml: anchor '{event.anchor}' value contains itself")
@@ -115,11 +122,11 @@ def _check_size(text: str) -> None:
                 raise ValueError(f"yaml: exceeded max depth of {DEPTH_MAX}")
 
 
-def find_dropped_keys(text: str) -> Iterator[tuple[str, object, int]]:
+def find_dropped_keys(content: bytes) -> Iterator[tuple[str, object, int]]:
     """Yield path, value and line of the keys that are repeated below or are in a later document."""
     loader = GoLoader("")
     with suppress(yaml.YAMLError, ValueError):  # in a later document, which etcd does not parse
-        for number, root in enumerate(yaml.compose_all(text, Loader=GoLoader)):
+        for number, root in enumerate(yaml.compose_all(content, Loader=GoLoader)):
             for prefix, node, pairs in list(_find_maps(root, "", set())):
                 loader.flatten_mapping(node)
                 last = {key.value: key for key, _ in node.value if isinstance(key, yaml.ScalarNode)}
@@ -138,15 +145,12 @@ def _find_maps(node: Any, prefix: str, seen: set[yaml.Node]) -> Iterator[tuple[s
             yield from _find_maps(value, f"{prefix}{key.value}.", seen)
 
 
-def find_line_with(text: str, character: str) -> int | None:
-    """Return the number of the first line with `character` in a key or value; None if only comments have it."""
-    try:
-        for token in yaml.scan(text, Loader=GoLoader):
-            if isinstance(token, yaml.ScalarToken) and character in token.value:
-                return int(token.start_mark.line) + 1
-    except yaml.YAMLError:
-        pass  # `load_document` reports it
-    return None
+def find_anchored_keys(content: bytes) -> Iterator[str]:
+    """Yield the keys whose value is a map with an anchor."""
+    with suppress(yaml.YAMLError):  # in a later document
+        for key, value in pairwise(yaml.parse(content, Loader=GoLoader)):
+            if isinstance(key, yaml.ScalarEvent) and isinstance(value, yaml.MappingStartEvent) and value.anchor:
+                yield key.value
 
 
 def _place(error: yaml.MarkedYAMLError) -> str:

@@ -15,7 +15,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base.certificates.pem import normalize_pem
+from etcdkit.base.certificates.pem import check_encoding, normalize_pem
+from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.base.go.duration import parse_nanoseconds
 from etcdkit.base.go.text import GoError
 from etcdkit.base.log import log_error, log_warn
@@ -88,6 +89,11 @@ def _make_jwt(
         method = options.get("sign-method", "")
         if method not in METHODS and method not in UNSUPPORTED_METHODS:
             raise TokenOptionsError("auth: invalid auth signature method")
+        if not method.startswith("HS"):  # whose key is any bytes
+            check_encoding(public, options.get("pub-key", ""))
+            check_encoding(private, options.get("priv-key", ""))
+    except NotUtf8Error as error:
+        raise TokenOptionsError(INVALID_OPTIONS, str(error)) from None
     except (GoError, OSError, TokenOptionsError) as error:
         log_error(log, "problem loading JWT options", error=str(error))
         detail = f"open {error.filename}: {(error.strerror or '').lower()}" if isinstance(error, OSError) else ""

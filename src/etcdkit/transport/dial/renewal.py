@@ -21,7 +21,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final, NamedTuple
 
-from etcdkit.base.certificates.pem import PEM_BYTES_MAX, PemFile, read_blocks, read_pem
+from etcdkit.base.certificates.pem import PEM_BYTES_MAX, PemFile, check_encoding, read_blocks, read_pem
 from etcdkit.transport.dial.context import set_successor
 from etcdkit.transport.dial.from_files import FromFiles, TlsFilesError
 from etcdkit.transport.dial.reasons import handshake_reason
@@ -99,7 +99,9 @@ class _File:
         if self._content.value is None:
             return read_pem(self._given)
         with open(self._path, "rb") as file:
-            blocks = read_blocks(file.read(PEM_BYTES_MAX))
+            content = file.read(PEM_BYTES_MAX)
+        check_encoding(content, self._path)
+        blocks = read_blocks(content)
         if not blocks or blocks[-1] is None:
             raise TlsFilesError(f"{self._path}: the PEM data is missing or incomplete")
         return PemFile(self._path, b"".join(block for block in blocks if block))

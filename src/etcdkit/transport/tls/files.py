@@ -10,7 +10,8 @@ import ssl
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from etcdkit.base.certificates.pem import PEM_BYTES_MAX, PemFile, read_blocks
+from etcdkit.base.certificates.pem import PEM_BYTES_MAX, PemFile, check_encoding, read_blocks
+from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.transport.dial.context import load_key_pair, trust
 from etcdkit.transport.dial.from_files import TlsFilesError
 
@@ -59,6 +60,9 @@ def _read_pem(path: str, on_skipped: Callable[[str], None]) -> PemFile:
     try:
         with open(path, "rb") as file:
             content = file.read(PEM_BYTES_MAX + 1)
+        check_encoding(content, path)
+    except NotUtf8Error as error:
+        raise TlsFilesError(f"tls: {error}") from None
     except OSError as error:
         raise TlsFilesError(f"open {path}: {(error.strerror or str(error)).lower()}") from None
     if len(content) > PEM_BYTES_MAX:

@@ -14,8 +14,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from etcdkit.base.certificates import asn1
-from etcdkit.base.certificates.pem import read_blocks
+from etcdkit.base.certificates.pem import check_encoding, read_blocks
 from etcdkit.base.certificates.x509 import X509Fields
+from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.transport.dial.from_files import FileState, file_state
 from etcdkit.transport.tls.errors import TlsRefused
 
@@ -74,6 +75,8 @@ class RevocationList:
             if state != self._state:
                 self._lists = [_summarize(each) for each in _read(self._path)]
                 self._state = state
+        except NotUtf8Error as error:
+            raise TlsRefused(str(error)) from None
         except OSError as error:
             raise TlsRefused(f"open {self._path}: {(error.strerror or str(error)).lower()}") from None
         except ValueError as error:
@@ -106,6 +109,7 @@ def _read(path: str) -> list[CertificateRevocationList]:
         content = file.read(CRL_BYTES_MAX + 1)
     if len(content) > CRL_BYTES_MAX:
         raise ValueError(f"larger than {CRL_BYTES_MAX} bytes")
+    check_encoding(content, path)
     # A damaged block is not skipped: it may be the list that revokes.
     lists = [block or b"" for block in read_blocks(content) if block is None or block.startswith(_PEM_BEGIN)]
     try:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.base.certificates.pem import PemFile, normalize_pem, read_blocks
+from etcdkit.base.certificates.pem import PemFile, normalize_pem, read_blocks, read_pem
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.tls import client_context
 from etcdkit.client.options import make_ssl_context
@@ -31,13 +31,25 @@ SAVED = {
     "one line": BLOCK.replace("\n", " ").encode(),
     "no last line end": STRICT.rstrip(),
     "text around": f"subject: Zürich\n{BLOCK}the end".encode("cp1252"),
-    **{name: BLOCK.encode(name) for name in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32")},
+    "byte order mark": BLOCK.encode("utf-8-sig"),
+    "the end of a C string": STRICT + b"\0",
 }
 
 
 @pytest.mark.parametrize("name", SAVED)
-def test_forms_of_one_block(name: str) -> None:
-    assert normalize_pem(SAVED[name]) == STRICT
+def test_forms_of_one_block(name: str, tmp_path: Path) -> None:
+    (tmp_path / "ca").write_bytes(SAVED[name])
+
+    assert read_pem(str(tmp_path / "ca")).content == STRICT
+
+
+@pytest.mark.parametrize("before", [b"", STRICT], ids=["alone", "appended"])
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+def test_a_block_in_a_wide_encoding_is_refused(encoding, before, tmp_path):
+    (tmp_path / "ca").write_bytes(before + BLOCK.encode(encoding))
+
+    with pytest.raises(OSError, match="/ca is not in UTF-8; save it as UTF-8"):
+        read_pem(str(tmp_path / "ca"))
 
 
 def test_joined_files_with_byte_order_marks() -> None:
@@ -86,8 +98,11 @@ def test_clients_read_such_files_and_name_those_they_cannot_use(tmp_path: Path, 
     authority = Authority(tmp_path, "ca")
     pair = authority.issue("client")
     for path in tmp_path.iterdir():
-        path.write_bytes(path.read_text().replace("\n", "\r\n\r\n").encode("utf-16"))
+        path.write_bytes(path.read_text().replace("\n", "\r\n\r\n").encode("utf-8-sig"))
 
     assert len(load(authority.cert, pair.cert, pair.key).get_ca_certs()) == 1
     with pytest.raises((Exit, ssl.SSLError), match=re.escape(f"({pair.key}, {pair.cert})")):
         load(authority.cert, pair.key, pair.cert)
+    pair.key.write_text(pair.key.read_text("utf-8-sig"), "utf-16")
+    with pytest.raises((Exit, OSError), match=re.escape(f"{pair.key} is not in UTF-8; save it as UTF-8")):
+        load(authority.cert, pair.cert, pair.key)

@@ -17,7 +17,7 @@ KEYS = [
 
 
 class SlowPipe(io.BytesIO):
-    def read(self, size):
+    def read1(self, size):
         return super().read(1)
 
 
@@ -56,18 +56,26 @@ def test_exports_may_be_joined_and_sorted():
     assert read(b"".join(lines[:2]).replace(b',"export_begin":true', b"")) == b"ab"
 
 
-@pytest.mark.parametrize("content", [b"", b"\xef\xbb\xbf\r\n", b"\xff\xfe"])
+@pytest.mark.parametrize("content", [b"", b"\xef\xbb\xbf\r\n"])
 def test_an_empty_input_is_refused(content):
     with pytest.raises(InvalidLine, match="the input is empty"):
         read(content)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le"])
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
 @pytest.mark.parametrize("mark", ["", "\ufeff"])
-def test_files_as_editors_and_shells_save_them(encoding, mark):
+def test_another_encoding_is_refused(encoding, mark):
+    file = io.BytesIO((mark + SAVED).encode(encoding))
+    with pytest.raises(OSError, match="save it as UTF-8"):
+        next(read_export(file))
+    assert not file.closed
+
+
+@pytest.mark.parametrize("mark", ["", "\ufeff"])
+def test_files_as_editors_and_shells_save_them(mark):
     for line_end in ("\n", "\r\n", "\r", " \r\n\r\n\ufeff"):
         for file_end in ("", line_end, "\r\n\x1a"):
-            file = SlowPipe((mark + line_end.join(SAVED.splitlines()) + file_end).encode(encoding))
+            file = SlowPipe((mark + line_end.join(SAVED.splitlines()) + file_end).encode())
             assert [each[1:] for each in read_export(file)] == KEYS
             assert not file.closed
 
@@ -77,7 +85,6 @@ def test_files_as_editors_and_shells_save_them(encoding, mark):
     [
         (b'{"key":"YQ==","value":""', "expected one whole JSON object"),
         (b"[" * 2000, "expected one whole JSON object"),
-        (b"\xff\x00", "expected one whole JSON object"),
         (b'{"error":"no leader"}', "the export broke off"),
         (b'{"key":"YQ=="}', 'the field "value" is missing'),
         (b'{"key":"","value":""}', "the key is empty"),

@@ -121,8 +121,9 @@ def test_a_file_that_is_no_configuration(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
-@pytest.mark.parametrize("mark", ["", "\ufeff"], ids=["bare", "marked"])
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
+@pytest.mark.parametrize(
+    ("encoding", "mark"), [("utf-8", ""), ("utf-8", "\ufeff"), ("utf-16-le", "\ufeff"), ("utf-16-be", "\ufeff")]
+)
 def test_encodings_and_line_ends(tmp_path: Path, encoding: str, mark: str, line_end: str) -> None:
     path = tmp_path / "etcd.yml"
     path.write_bytes(f"{mark}name: Zürich{line_end}max-wals: 3{line_end}".encode(encoding))
@@ -130,31 +131,16 @@ def test_encodings_and_line_ends(tmp_path: Path, encoding: str, mark: str, line_
     assert config_of_file(read_config_file(str(path))) == Config(name="Zürich", max_wals=3)
 
 
-def test_a_code_page_is_read_in_comments_and_not_guessed_in_values(tmp_path: Path) -> None:
+@pytest.mark.parametrize("encoding", ["cp1252", "utf-16-le", "utf-16-be", "utf-32"])
+def test_an_encoding_that_upstream_refuses_is_refused_with_advice(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "etcd.yml"
-    path.write_bytes("# für Zürich\nname: m1  # 5 €\n".encode("cp1252"))
-    assert config_of_file(read_config_file(str(path))) == Config(name="m1")
+    path.write_bytes("# für Zürich\nname: m1\n".encode(encoding))
 
-    path.write_bytes("# für Zürich\nname: m1\ndata-dir: /data/Zürich\n".encode("cp1252"))
     with pytest.raises(ConfigError) as refused:
         read_config_file(str(path))
-    assert refused.value.advice == "line 3 has a character in an unknown encoding; save the file as UTF-8"
+    assert refused.value.advice.startswith(f"save {path} as UTF-8")
 
 
 def test_a_list_is_no_file_name(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"array into Go struct field configYAML\.peer-transport-security\.cert-file"):
         read(tmp_path, "peer-transport-security: {cert-file: [a]}")
-
-
-@pytest.mark.parametrize(
-    ("text", "advice"),
-    [
-        ("socket-options:\n\treuse-port: true\n", "line 2 is indented with a tab; YAML needs spaces"),
-        ("name:\xa0m1\nmax-wals: 3\n", "line 1 has a no-break space (U+00A0); YAML needs an ordinary one"),
-        ("name: [  # a\xa0remark\n", ""),
-    ],
-)
-def test_causes_that_cannot_be_seen_are_named(tmp_path: Path, text: str, advice: str) -> None:
-    with pytest.raises(ConfigError, match="error converting YAML to JSON") as refused:
-        read(tmp_path, text)
-    assert refused.value.advice == advice

@@ -55,7 +55,7 @@ MISTAKES = {
 
 @pytest.mark.parametrize("word", MEANINGS)
 def test_words(word: str) -> None:
-    value = load_document(f"a: {word}\n")["a"]
+    value = load_document(f"a: {word}\n".encode())["a"]
 
     assert (type(value), value) == (type(MEANINGS[word]), MEANINGS[word])
 
@@ -63,17 +63,17 @@ def test_words(word: str) -> None:
 @pytest.mark.parametrize("text", MISTAKES)
 def test_mistakes(text: str) -> None:
     with pytest.raises(ValueError) as caught:
-        load_document(text)
+        load_document(text.encode())
 
     assert str(caught.value) == MISTAKES[text]
 
 
 def test_maps_may_be_merged_and_the_first_document_counts() -> None:
-    assert load_document("a: &x {b: 1}\nc: {<<: *x, d: 2}\n---\nc: 5\n") == {"a": {"b": 1}, "c": {"b": 1, "d": 2}}
+    assert load_document(b"a: &x {b: 1}\nc: {<<: *x, d: 2}\n---\nc: 5\n") == {"a": {"b": 1}, "c": {"b": 1, "d": 2}}
 
 
 def test_a_merge_overrides_the_keys_above_it() -> None:
-    assert load_document("{a: 1, <<: [{a: 2, b: 2}, {a: 3}], b: 4}") == {"a": 2, "b": 4}
+    assert load_document(b"{a: 1, <<: [{a: 2, b: 2}, {a: 3}], b: 4}") == {"a": 2, "b": 4}
 
 
 KEYS = ",".join(f"k{number}: 1" for number in range(5000))
@@ -92,8 +92,8 @@ TOO_COSTLY = {
 def test_a_small_file_cannot_stand_for_a_huge_one(name):
     text, error = TOO_COSTLY[name]
     with pytest.raises(ValueError, match=error):
-        load_document(text)
+        load_document(text.encode())
 
 
 def test_a_few_merges_of_a_large_map_are_read():
-    assert len(load_document(f"b: &b {{{KEYS}}}\nc: {{<<: *b, <<: *b}}")["c"]) == 5000
+    assert len(load_document(f"b: &b {{{KEYS}}}\nc: {{<<: *b, <<: *b}}".encode())["c"]) == 5000

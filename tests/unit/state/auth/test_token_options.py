@@ -156,10 +156,19 @@ def test_a_key_of_another_curve_is_refused_at_the_start_or_signs(tmp_path):
 def test_key_files_as_an_editor_saved_them(tmp_path):
     paths = write_keys(tmp_path, ec.generate_private_key(ec.SECP256R1()), "a")
     for path in paths:
-        path.write_bytes(path.read_text().replace("\n", "\r\n\r\n").encode("utf-16"))
+        path.write_bytes(path.read_text().replace("\n", "\r\n\r\n").encode("utf-8-sig"))
     tokens = make(f"jwt,sign-method=ES256,priv-key={paths[0]},pub-key={paths[1]}")
 
     assert tokens.find(tokens.assign(b"root", 3, b"", 0), 3).username == b"root"
+
+
+def test_a_key_file_in_utf_16_is_refused_by_name(tmp_path):
+    private, _ = write_keys(tmp_path, ec.generate_private_key(ec.SECP256R1()), "a")
+    private.write_text(private.read_text(), "utf-16")
+
+    with pytest.raises(TokenOptionsError) as refused:
+        make(f"jwt,sign-method=ES256,priv-key={private}")
+    assert refused.value.detail == f"{private} is not in UTF-8; save it as UTF-8"
 
 
 def test_key_files_in_quotes(tmp_path):

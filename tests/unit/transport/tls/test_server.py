@@ -13,8 +13,12 @@ from pathlib import Path
 import pytest
 import uvloop
 
-from etcdkit.base.log import close_logger
+from etcdkit.base.log import close_logger, silent_logger
+from etcdkit.transport.dial.from_files import TlsFilesError
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
+from etcdkit.transport.tls.errors import TlsRefused
+from etcdkit.transport.tls.files import read_authorities
+from etcdkit.transport.tls.revocation import RevocationList
 from tests.support.certificates import Authority
 from tests.support.log_output import logger_to
 from tests.support.patience import PATIENCE_SECONDS
@@ -83,9 +87,21 @@ def test_files_as_an_editor_saved_them(tmp_path: Path) -> None:
     crl = authority.revoke(tmp_path / "list.crl", [])
     server, client = replace(side(authority, "server"), crl_file=str(crl)), side(authority, "client")
     for path in tmp_path.iterdir():
-        path.write_bytes(("a remark\n" + path.read_text()).replace("\n", "\r\n\r\n  ").encode("utf-16"))
+        path.write_bytes(("a remark\n" + path.read_text()).replace("\n", "\r\n\r\n  ").encode("utf-8-sig"))
 
     assert uvloop.run(is_let_in(server, client))
+
+
+def test_a_file_in_utf_16_is_refused_by_name(tmp_path: Path) -> None:
+    authority = Authority(tmp_path, "ca")
+    crl = authority.revoke(tmp_path / "list.crl", [])
+    for path in (authority.cert, crl):
+        path.write_text(path.read_text(), "utf-16")
+
+    with pytest.raises(TlsFilesError, match=f"{authority.cert} is not in UTF-8; save it as UTF-8"):
+        read_authorities(str(authority.cert), print)
+    with pytest.raises(TlsRefused, match="list.crl is not in UTF-8; save it as UTF-8"):
+        RevocationList(str(crl), silent_logger()).refresh()
 
 
 def refusal_logged(server: TlsSettings, client: TlsSettings) -> dict[str, str]:
