@@ -88,9 +88,12 @@ spec:
 
 
               def check_password(file: Path) -> None:
-                  from etcdkit.embed.auto_join.grpc_client import read_password  # slow, and only a first start needs it
+                  from etcdkit.base.password_file import read_password  # only a first start needs it
 
-                  password = read_password(str(file))
+                  try:
+                      password = read_password(str(file))
+                  except OSError as error:
+                      refuse(f"{error}. Correct the Secret", "Authentication")
                   if not 0 < len(password) <= PASSWORD_BYTES_MAX:
                       text = f"the password has {len(password)} bytes, but must have 1 to {PASSWORD_BYTES_MAX}"
                       refuse(f"{text}. Correct the Secret", "Authentication")

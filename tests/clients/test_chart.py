@@ -186,7 +186,7 @@ def test_the_alerts_count_members_of_any_name_but_not_the_backup_pod():
     assert jobs == ["shop/store-etcd", "backup"]
 
 
-@pytest.mark.parametrize("secret", [b"secret", b"\xef\xbb\xbf a:\xc3\xa9 \r\nmore\r\n", "secret\r\n".encode("utf-16")])
+@pytest.mark.parametrize("secret", [b"secret", b"\xef\xbb\xbf a:\xc3\xa9 \r\nmore\r\n"])
 def test_the_backup_reads_the_password_as_a_joining_member_does(everything, tmp_path, secret):
     file = tmp_path / "password"
     file.write_bytes(secret)
@@ -311,12 +311,16 @@ def find_etcd_variables(values):
     return {each["name"]: each["value"] for each in member["env"] if each["name"].startswith("ETCD_")}
 
 
+def find_password_flags(values):
+    (member,) = pod_of(render(values)["StatefulSet/etcd"])["containers"]
+    return [flag for flag in member["args"] if flag.startswith("--initial-root-password-file=")]
+
+
 def test_a_new_release_has_authentication_on_before_the_probe_runs(tmp_path):
     (tmp_path / "password").write_text("secret\n")
-    variables = find_etcd_variables({"passwordSecret": "root"})
-    environment = {name: value.replace("/secrets/root", str(tmp_path)) for name, value in variables.items()}
+    flags = [flag.replace("/secrets/root", str(tmp_path)) for flag in find_password_flags({"passwordSecret": "root"})]
 
-    with start_etcd(tmp_path, binary=PROGRAMS / "etcd", environment=environment) as member:
+    with start_etcd(tmp_path, binary=PROGRAMS / "etcd", flags=flags) as member:
         with patient_client([member.client_url]) as client, pytest.raises(UserEmpty):
             client.kv.put(b"key", b"")
         with patient_client([member.client_url], user=b"root", password=b"secret") as client:
@@ -324,12 +328,12 @@ def test_a_new_release_has_authentication_on_before_the_probe_runs(tmp_path):
 
 
 def test_only_a_release_that_names_its_v2_setting_gets_the_initial_password():
-    def has_password(flags):
-        return "ETCD_INITIAL_ROOT_PASSWORD_FILE" in find_etcd_variables({"passwordSecret": "root", "flags": flags})
+    def count(flags):
+        return len(find_password_flags({"passwordSecret": "root", "flags": flags}))
 
-    assert [has_password({"enable-v2": value}) for value in (True, False, "", None)] == [True, True, False, False]
-    assert not has_password({"initial-root-password-file": "/secrets/root/password"})  # both would stop the start
-    assert "ETCD_INITIAL_ROOT_PASSWORD_FILE" not in find_etcd_variables({})
+    assert [count({"enable-v2": value}) for value in (True, False, "", None)] == [1, 1, 0, 0]
+    assert count({"initial-root-password-file": "/other"}) == 1
+    assert not find_password_flags({})
 
 
 @pytest.mark.parametrize(

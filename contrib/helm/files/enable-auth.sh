@@ -1,5 +1,5 @@
 # Succeeds only if the member at the URL $1 has authentication on. Turns it on, with root's password from the file $2.
-# A new cluster needs none of that: this is for one that has been in use, and for an image of 1.0 or earlier.
+# A new cluster needs none of that: this is for one that has been in use.
 # Several pods may run this at once, and it may be killed at any step.
 # The URL is the pod's own loopback address, which the certificate need not have.
 export ETCDCTL_ENDPOINTS="$1"
@@ -14,7 +14,7 @@ case $status in
 esac
 
 # Root's password never has a carriage return, not even in its middle.
-password=$(python -c 'import sys; from etcdkit.embed.auto_join.grpc_client import read_password
+password=$(python -c 'import sys; from etcdkit.base.password_file import read_password
 sys.stdout.buffer.write(read_password(sys.argv[1]))' "$2" | tr -d '\r')
 set_password() { printf '%s\n' "$password" "$password" | etcdctl user "$1" root; }
 set_password add || set_password passwd || exit

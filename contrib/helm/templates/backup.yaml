@@ -29,7 +29,7 @@ spec:
             - |
               mkdir -p /tmp/metrics  # not on the archives' volume, which may be full or read-only
               {{- if .Values.passwordSecret }}
-              password=$(python -c 'import sys; from etcdkit.embed.auto_join.grpc_client import read_password
+              password=$(python -c 'import sys; from etcdkit.base.password_file import read_password
               sys.stdout.buffer.write(read_password(sys.argv[1]))' /secrets/root/password | tr -d '\r')
               export ETCDCTL_USER="root:$password"
               {{- end }}

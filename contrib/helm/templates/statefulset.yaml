@@ -39,11 +39,6 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            {{- /* Older images ignore a variable, but not a flag. Without enable-v2, it would end a served v2 API. */}}
-            {{- $hasV2Flag := ne (get .Values.flags "enable-v2" | toString) "" }}
-            {{- if and .Values.passwordSecret $hasV2Flag (not (get .Values.flags "initial-root-password-file")) }}
-            - {name: ETCD_INITIAL_ROOT_PASSWORD_FILE, value: /secrets/root/password}
-            {{- end }}
             {{- if or .Values.networkPolicy.enabled .Values.open }}
             - {name: ETCD_TRUST_PEER_NETWORK, value: "true"}
             {{- end }}
@@ -75,6 +70,11 @@ spec:
           {{- end }}
           args:
             {{- include "etcdkit.flags" . | nindent 12 }}
+            {{- /* Without enable-v2, this flag would end a served v2 API. */}}
+            {{- $hasV2Flag := ne (get .Values.flags "enable-v2" | toString) "" }}
+            {{- if and .Values.passwordSecret $hasV2Flag (not (get .Values.flags "initial-root-password-file")) }}
+            - --initial-root-password-file=/secrets/root/password
+            {{- end }}
           {{- if .Values.prometheus.monitor }}
           ports: [{name: metrics, containerPort: 2381}]
           {{- end }}
