@@ -27,7 +27,7 @@ class SegmentFile:
         self._versions: dict[int, list[bytes]] = {}  # sector -> its old versions since the last sync, oldest first
         self._sizes: list[int] = []  # old sizes of the file since the last sync, if it grew
         self._unsynced = range(0)  # the bytes that were written since the last sync
-        self.last_synced_start = 0  # of the bytes that the last sync has made durable
+        self.last_write_start = 0  # of the bytes whose sync has ended the last write
 
     @property
     def synced_end(self) -> int:
@@ -53,8 +53,12 @@ class SegmentFile:
         self.data[offset:end] = data
         self._unsynced = range(self._unsynced.start if self._unsynced else offset, end)
 
+    def end_write(self) -> None:
+        """Sync the last record of a write. After any other sync, as at a restart, the same write continues."""
+        self.last_write_start = self._unsynced.start or self.last_write_start
+        self.sync()
+
     def sync(self) -> None:
-        self.last_synced_start = self._unsynced.start or self.last_synced_start
         self._versions.clear()
         self._sizes.clear()
         self._unsynced = range(0)

@@ -125,7 +125,7 @@ class VirtualWal:
             check, self.before_next_sync = self.before_next_sync, None
             check()
         if not self._faults.skips_sync:
-            self._disk.sync()
+            self._disk.segments[-1].end_write()
             self.durable.note_synced(self._written_number)
 
     def close(self) -> None:

@@ -52,7 +52,7 @@ def check_damage(segments: list[SegmentFile], rng: random.Random) -> None:
         sector = position - position % SECTOR_BYTES
         if flips_left:
             data[position] ^= 1 << rng.randrange(8)
-        elif number < len(before) or sector + SECTOR_BYTES <= last.last_synced_start < synced_end:
+        elif number < len(before) or sector + SECTOR_BYTES <= last.last_write_start < synced_end:
             data[sector : sector + SECTOR_BYTES] = bytes(min(SECTOR_BYTES, len(data) - sector))
         _check_refused([*whole[:number], bytes(data), *whole[number + 1 :]], records, f"byte {position}")
 
