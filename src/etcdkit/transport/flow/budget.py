@@ -59,7 +59,15 @@ class Budget:
         self.lists: Final = make_pool("lists", MINIMUM_BYTES, borrows=True)
         self.streams: Final = make_pool("streams", MINIMUM_BYTES, borrows=True)
         self.backlog_bytes_max: Final = plan.watch_backlog_bytes
-        self.pools: Final = reserve.pools
+        self.pools: Final = [
+            self.calls,
+            self.uploads,
+            self.anonymous,
+            self.proposals,
+            self.responses,
+            self.lists,
+            self.streams,
+        ]
         self.stalls: Final = Stalls([self.uploads, self.anonymous, self.responses, self.lists, self.streams])
         # Whether authentication is on, and a request has no valid token. This only chooses its pool.
         self.lacks_token: Callable[[Headers], bool] = _needs_no_user

@@ -22,7 +22,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.transport.flow.reserve import Reserve
+from etcdkit.transport.flow.reserve import PoolUsage, Reserve
 
 # Rule 11 applies once others have got so many times the size of the claim.
 OVERTAKEN_TIMES: Final = 16
@@ -36,23 +36,18 @@ def _ignore_grant() -> None:
     """The callback of a claim that does not wait."""
 
 
-class Pool:
+class Pool(PoolUsage):
     """The bytes of one kind, for all connections."""
 
     def __init__(
         self, kind: str, limit_bytes: int, reserve: Reserve, call_soon: CallSoon, *, minimum_bytes: int, borrows: bool
     ) -> None:
-        self.kind: Final = kind
-        self.limit_bytes = limit_bytes
+        super().__init__(kind, limit_bytes)
         self.minimum_bytes: Final = minimum_bytes
-        self.used_bytes = 0  # Invariant: the sum over `accounts`.
-        self.accounts: dict[Account, None] = {}  # Invariant: those that hold any bytes.
-        self.waiting_count = 0
+        self.accounts: dict[Account, None] = {}  # Invariant: those that hold any bytes; their sum is `used_bytes`.
         self.waiting_bytes = 0
         self.waited_total = 0
         self.shed_total = 0
-        self.borrowed_bytes = 0
-        self.excess_bytes = 0
         self._borrows: Final = borrows
         self._reserve: Final = reserve
         self._call_soon = call_soon
@@ -79,11 +74,6 @@ class Pool:
         if not self._borrows and overdrawn_bytes > self._reserve.plan.budget_bytes:
             return True  # the memory of calls is only estimated, so they must not come close to the limit
         return overdrawn_bytes > 0 and self._reserve.is_exhausted
-
-    @property
-    def debt_bytes(self) -> int:
-        """What the pool takes of the reserve."""
-        return max(self.borrowed_bytes, self.used_bytes - self.limit_bytes)
 
     @property
     def open_bytes(self) -> int:

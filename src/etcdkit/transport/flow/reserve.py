@@ -7,12 +7,30 @@ unused_bytes   Does another huge response fit? The excess counts in full.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.host.memory_plan import CHILD_BYTES, STANDBY_BYTES, MemoryPlan
 
-if TYPE_CHECKING:
-    from etcdkit.transport.flow.pool import Pool
+
+class PoolUsage:
+    """The part of a pool that the reserve measures. `pool.Pool` extends it."""
+
+    def __init__(self, kind: str, limit_bytes: int) -> None:
+        self.kind: Final = kind
+        self.limit_bytes = limit_bytes
+        self.used_bytes = 0
+        self.borrowed_bytes = 0
+        self.excess_bytes = 0
+        self.waiting_count = 0
+
+    @property
+    def debt_bytes(self) -> int:
+        """What the pool takes of the reserve."""
+        return max(self.borrowed_bytes, self.used_bytes - self.limit_bytes)
+
+    def serve_soon(self) -> None:
+        """Let the waiting claims try again."""
+        raise AssertionError("Pool overrides this")
 
 
 class Reserve:
@@ -21,7 +39,7 @@ class Reserve:
     def __init__(self, plan: MemoryPlan) -> None:
         self.plan: Final = plan
         self.limit_bytes = plan.reserve_bytes
-        self.pools: Final[list[Pool]] = []  # each adds itself
+        self.pools: Final[list[PoolUsage]] = []  # each adds itself
         # What is in use outside the pools. Its owners report it.
         self.child_bytes = 0
         self.login_bytes = 0
