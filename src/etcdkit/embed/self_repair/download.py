@@ -132,9 +132,9 @@ class Download:
             except TimeoutError:
                 polls += 1
             if polls % POLLS_PER_LOG_LINE == 0:
-                size = port.upload.received_bytes if port.upload and port.snapshot_count else 0
+                size = port.upload.received_bytes if port.upload and port.reception.snapshot_count else 0
                 log_info(self._log, "self-repair: receiving the snapshot", received_bytes=size)
-            if port.snapshot_count:  # the transport ends a transfer that stalls
+            if port.reception.snapshot_count:  # the transport ends a transfer that stalls
                 continue
             peer = await self._survey.ask_status(donor)
             if peer.status is None:

@@ -104,6 +104,6 @@ class RepairPort(PeerServer):
             connection.answer(204)
         else:
             self.renew_nonce()
-            self.upload = CountingUpload(self, connection, request)
+            self.upload = CountingUpload(self.reception, connection, request)
             return self.upload
         return None

@@ -17,17 +17,16 @@ Rules
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import Final, Protocol
 
 import httptools
 
 from etcdkit.transport.http1.plain import date_line
+from etcdkit.transport.mux import ProtocolServer
 from etcdkit.transport.peer.stream_kind import STREAM_PREFIX
-
-if TYPE_CHECKING:
-    from etcdkit.transport.peer.server import PeerServer
+from etcdkit.transport.peer.world import World
 
 HEAD_BYTES_MAX: Final = 64 * 1024
 HEAD_SECONDS_MAX: Final = 10.0
@@ -66,9 +65,19 @@ def is_own_path(start: bytes) -> bool | None:
 class PeerConnection(asyncio.Protocol):
     """One connection that a peer has opened; see the top of the file."""
 
-    def __init__(self, server: PeerServer) -> None:
-        self._server = server
-        self._loop = server.world.loop
+    def __init__(
+        self,
+        world: World,
+        connections: set[PeerConnection],
+        *,
+        begin: Callable[[RequestHead, PeerConnection], Handler | None],
+        others: ProtocolServer,
+    ) -> None:
+        self._world = world
+        self._connections = connections  # It adds and removes itself.
+        self._find_handler = begin
+        self._others = others
+        self._loop = world.loop
         self.transport: asyncio.Transport
         self._start = b""  # Of a request whose path is not complete yet.
         self._parser: httptools.HttpRequestParser | None = None  # Invariant: None between requests.
@@ -88,9 +97,9 @@ class PeerConnection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = transport  # type: ignore[assignment]
-        self._server.connections.add(self)
+        self._connections.add(self)
         self._heard_at = self._begun_at = self._loop.time()
-        self._watch(self._server.world.timeouts.read_seconds)
+        self._watch(self._world.timeouts.read_seconds)
 
     def data_received(self, data: bytes) -> None:
         self._heard_at = self._loop.time()
@@ -155,7 +164,7 @@ class PeerConnection(asyncio.Protocol):
         )
         if request.headers.get("expect", "").lower() == "100-continue":
             self.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
-        handler = self._server.begin(request, self)
+        handler = self._find_handler(request, self)
         if handler is not None:
             self._handler = handler
 
@@ -265,7 +274,7 @@ class PeerConnection(asyncio.Protocol):
     def _hand_over(self, start: bytes) -> None:
         """Give the connection, and the bytes read so far, to the other server."""
         self._leave()
-        other = self._server.others.connection()
+        other = self._others.connection()
         self.transport.set_protocol(other)
         other.connection_made(self.transport)
         other.data_received(start)
@@ -285,7 +294,7 @@ class PeerConnection(asyncio.Protocol):
             return
         if self._is_streaming:
             return
-        now, timeout = self._loop.time(), self._server.world.timeouts.read_seconds
+        now, timeout = self._loop.time(), self._world.timeouts.read_seconds
         is_ours = self._is_paused or self._is_done
         if not is_ours and now - self._heard_at >= timeout:
             self.transport.abort()
@@ -297,7 +306,7 @@ class PeerConnection(asyncio.Protocol):
         self._watch(timeout if is_ours else max(0.01, self._heard_at + timeout - now))
 
     def _leave(self) -> None:
-        self._server.connections.discard(self)
+        self._connections.discard(self)
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None

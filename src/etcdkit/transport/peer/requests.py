@@ -10,7 +10,7 @@ Upstream: rafthttp/http.go.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import google_crc32c
 
@@ -23,12 +23,10 @@ from etcdkit.transport.peer.connection import PeerConnection, RequestHead
 from etcdkit.transport.peer.frames import FRAME_BYTES_MAX, U64, FrameError, decode_message
 from etcdkit.transport.peer.message_filter import MessageRefusal, is_well_formed
 from etcdkit.transport.peer.receiver import SnapshotRefused
+from etcdkit.transport.peer.reception import Reception
 from etcdkit.transport.peer.snapshot_file import SnapshotFile
 from etcdkit.transport.peer.snapshot_post import CHECKSUM_HEADER, NATIVE_HEADER
 from etcdkit.transport.peer.stream_writer import StreamWriter
-
-if TYPE_CHECKING:
-    from etcdkit.transport.peer.server import PeerServer
 
 # Limit for all posted messages in progress together: the size of the largest one, as on a stream.
 POSTED_BYTES_MAX: Final = FRAME_BYTES_MAX
@@ -43,8 +41,8 @@ JSON: Final = "application/json"
 class RaftPost:
     """One raft message in a POST of its own."""
 
-    def __init__(self, server: PeerServer, connection: PeerConnection, request: RequestHead) -> None:
-        self._server = server
+    def __init__(self, reception: Reception, connection: PeerConnection, request: RequestHead) -> None:
+        self._reception = reception
         self._connection = connection
         self._sender = sender_of(request)
         self._parts: list[bytes] = []
@@ -53,11 +51,11 @@ class RaftPost:
     def on_body(self, data: bytes) -> None:
         self._parts.append(data)
         self._held_bytes += len(data)
-        self._server.posted_bytes += len(data)
+        self._reception.posted_bytes += len(data)
         if self._held_bytes > FRAME_BYTES_MAX:
             self._release()
             self._connection.answer(400, "error reading raft message")
-        elif self._server.posted_bytes > POSTED_BYTES_MAX:
+        elif self._reception.posted_bytes > POSTED_BYTES_MAX:
             self._release()
             self._connection.answer(503, "too many raft messages are being received")
 
@@ -68,16 +66,16 @@ class RaftPost:
             message = decode_message(data)
         except FrameError as error:
             log_warn(
-                self._server.world.log,
+                self._reception.world.log,
                 "failed to unmarshal Raft message",
-                local_member_id=self._server.world.own_id,
+                local_member_id=self._reception.world.own_id,
                 error=str(error),
             )
-            self._server.count_failure(self._sender)
+            self._reception.count_failure(self._sender)
             self._connection.answer(400, "error unmarshalling raft message")
             return
-        self._server.count_received(message.from_, len(data))
-        refusal = self._server.message_filter.take(message)
+        self._reception.count_received(message.from_, len(data))
+        refusal = self._reception.message_filter.take(message)
         if refusal is None:
             self._connection.answer(204)
         else:
@@ -87,7 +85,7 @@ class RaftPost:
         self._release()
 
     def _release(self) -> None:
-        self._server.posted_bytes -= self._held_bytes
+        self._reception.posted_bytes -= self._held_bytes
         self._held_bytes = 0
         self._parts = []
 
@@ -112,11 +110,11 @@ class StreamRequest:
 class SnapshotUpload:
     """A posted snapshot: the message is read into memory, the database is written to disk."""
 
-    def __init__(self, server: PeerServer, connection: PeerConnection, request: RequestHead) -> None:
-        self._server = server
-        self._world = server.world
+    def __init__(self, reception: Reception, connection: PeerConnection, request: RequestHead) -> None:
+        self._reception = reception
+        self._world = reception.world
         self._connection = connection
-        self._sender = server.known(sender_of(request))
+        self._sender = reception.known(sender_of(request))
         self._length = int(request.headers.get("content-length", "0") or "0")
         self._checksum = request.headers.get(CHECKSUM_HEADER)  # None from upstream and from releases up to 0.3.0
         self._format = request.headers.get(NATIVE_HEADER)  # None for bbolt
@@ -125,7 +123,7 @@ class SnapshotUpload:
         self._task: asyncio.Task[None] | None = None
         self._begun = self._world.loop.time()
         self._is_ok = False
-        server.snapshot_count += 1
+        reception.snapshot_count += 1
         self._world.counters.snapshot_receive_inflights[self._sender] += 1
 
     def on_body(self, data: bytes) -> None:
@@ -171,7 +169,7 @@ class SnapshotUpload:
             self._refuse(400, f"failed to decode raft message ({error})")
             return
         self._envelope = bytearray()
-        self._server.count_received(message.from_, size)
+        self._reception.count_received(message.from_, size)
         if self._is_welcome(message):
             self._begin_file(message, end, rest)
 
@@ -183,7 +181,7 @@ class SnapshotUpload:
         if self._format is not None and (self._format != NATIVE_FORMAT or self._checksum is None):
             self._refuse(415, f"this member reads snapshots as bbolt, or as {NATIVE_FORMAT} with checksums")
             return False
-        refusal = self._server.message_filter.check(message)
+        refusal = self._reception.message_filter.check(message)
         if refusal is not None:
             self._close(ok=False)
             answer_refusal(self._connection, refusal)
@@ -216,7 +214,7 @@ class SnapshotUpload:
             log_warn(self._world.log, "failed to save incoming database snapshot", error=str(error))
             self._connection.answer(500, f"failed to save KV snapshot ({error})")
             return
-        self._server.count_received(message.from_, file.size_bytes)
+        self._reception.count_received(message.from_, file.size_bytes)
         self._log_info("received and saved database snapshot", message, file.size_bytes)
         # Even if the sender has disconnected meanwhile, the snapshot is complete and useful to raft.
         try:
@@ -240,7 +238,7 @@ class SnapshotUpload:
 
     def _refuse(self, status: int, text: str) -> None:
         log_warn(self._world.log, "refused a database snapshot", remote_peer_id=format_id(self._sender), error=text)
-        self._server.count_failure(self._sender)
+        self._reception.count_failure(self._sender)
         self._close(ok=False)
         self._connection.answer(status, text)
 
@@ -252,7 +250,7 @@ class SnapshotUpload:
         counters.snapshot_receives.add(self._sender, self._world.loop.time() - self._begun)
         self._begun = -1.0
         self._envelope = bytearray()
-        self._server.snapshot_count -= 1
+        self._reception.snapshot_count -= 1
         counters.snapshot_receive_inflights[self._sender] -= 1
         if ok:
             counters.snapshot_receive_success[self._sender] += 1

@@ -22,6 +22,7 @@ from etcdkit.transport.peer.connection import Handler, PeerConnection, RequestHe
 from etcdkit.transport.peer.network import PeerNetwork
 from etcdkit.transport.peer.pipeline import RAFT_PATH
 from etcdkit.transport.peer.probe import PROBE_PATH, format_answer
+from etcdkit.transport.peer.reception import Reception
 from etcdkit.transport.peer.requests import (
     SNAPSHOTS_AT_ONCE_MAX,
     RaftPost,
@@ -36,8 +37,6 @@ from etcdkit.transport.peer.stream_kind import STREAM_KINDS, StreamKind
 from etcdkit.transport.peer.versions import Incompatible, check_compatible, min_cluster_version, server_version
 
 CLUSTER_HEADER: Final = "X-Etcd-Cluster-Id"
-# Failures of unknown senders are counted under one id, because they can claim any id.
-STRANGER: Final = 0
 
 
 class PeerServer:
@@ -46,15 +45,13 @@ class PeerServer:
     def __init__(self, network: PeerNetwork, *, others: ProtocolServer) -> None:
         self.network = network
         self.world = network.world
-        self.message_filter = network.message_filter
+        self.reception = Reception(network)
         self.others = others
         self.connections: set[PeerConnection] = set()
-        self.posted_bytes = 0
-        self.snapshot_count = 0
 
     def connection(self) -> PeerConnection:
         """Return the protocol of a new connection."""
-        return PeerConnection(self)
+        return PeerConnection(self.world, self.connections, begin=self.begin, others=self.others)
 
     def connection_count(self) -> int:
         return len(self.connections) + self.others.connection_count()
@@ -81,17 +78,18 @@ class PeerServer:
         if incompatible:
             connection.answer(412, incompatible)
             return None
-        self.world.runs_etcdkit[self.known(sender_of(request))] = request.headers.get("user-agent") == USER_AGENT
-        self.world.reads_native[self.known(sender_of(request))] = request.headers.get(FORMAT_HEADER) == NATIVE_FORMAT
+        sender = self.reception.known(sender_of(request))
+        self.world.runs_etcdkit[sender] = request.headers.get("user-agent") == USER_AGENT
+        self.world.reads_native[sender] = request.headers.get(FORMAT_HEADER) == NATIVE_FORMAT
         if method == "GET":
             return self._begin_stream(request, connection)
         self._add_remote(request)
         if request.path == RAFT_PATH:
-            return RaftPost(self, connection, request)
-        if self.snapshot_count >= SNAPSHOTS_AT_ONCE_MAX:
+            return RaftPost(self.reception, connection, request)
+        if self.reception.snapshot_count >= SNAPSHOTS_AT_ONCE_MAX:
             connection.answer(503, "too many snapshots are being received")
             return None
-        return SnapshotUpload(self, connection, request)
+        return SnapshotUpload(self.reception, connection, request)
 
     # ---- checks of the sender
 
@@ -151,17 +149,6 @@ class PeerServer:
         peer.status.server_version = server_version(request.headers)
         connection.stream()
         return StreamRequest(connection, peer.attach(kind, connection))
-
-    # ---- counters, for the handlers
-
-    def count_received(self, sender: int, size_bytes: int) -> None:
-        self.world.counters.received_bytes[self.known(sender)] += size_bytes
-
-    def count_failure(self, sender: int) -> None:
-        self.world.counters.received_failures[self.known(sender)] += 1
-
-    def known(self, sender: int) -> int:
-        return sender if self.network.knows(sender) else STRANGER
 
     def _log(self, text: str, request: RequestHead, **fields: object) -> None:
         own = self.world.identity

@@ -97,7 +97,7 @@ async def wait_for_snapshot(donor):
     facts = SimpleNamespace(
         repair=SimpleNamespace(place=PLACE), data_dir=SimpleNamespace(wal=""), log=SimpleNamespace(recorded=[])
     )
-    inbox, port = Inbox(), SimpleNamespace(upload=None, snapshot_count=0)
+    inbox, port = Inbox(), SimpleNamespace(upload=None, reception=SimpleNamespace(snapshot_count=0))
     asyncio.get_running_loop().call_later(100.5, inbox.snapshots.put_nowait, Message(0))
     with suppress(Unusable):
         return await download.Download(donor.context, facts, port, inbox)._wait_received(PEER)

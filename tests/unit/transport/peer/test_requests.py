@@ -64,7 +64,7 @@ def test_refusals(tmp_path: Path, path: str, sent: bytes, status: int, text: byt
         got = await ask(one.port, request("POST", path, sent))
         assert got[0] == status and got[2].startswith(text)
         assert not one.recorder.received and not list((tmp_path / "1").iterdir())
-        assert one.server.snapshot_count == one.server.posted_bytes == 0
+        assert one.server.reception.snapshot_count == one.server.reception.posted_bytes == 0
         await one.stop()
 
     run(body())
@@ -96,11 +96,11 @@ def test_a_sender_that_vanishes_leaves_nothing(tmp_path: Path) -> None:
         _, writer = await asyncio.open_connection("127.0.0.1", one.port)
         writer.write(post[:-1])
         writers.append(writer)
-        await until(lambda: one.server.posted_bytes == 999)
+        await until(lambda: one.server.reception.posted_bytes == 999)
         for writer in writers:
             writer.close()
         await until(lambda: not list((tmp_path / "1").iterdir()))
-        await until(lambda: one.server.snapshot_count == one.server.posted_bytes == 0)
+        await until(lambda: one.server.reception.snapshot_count == one.server.reception.posted_bytes == 0)
         await one.stop()
 
     run(body())
@@ -109,12 +109,12 @@ def test_a_sender_that_vanishes_leaves_nothing(tmp_path: Path) -> None:
 def test_all_that_is_posted_together_is_bounded(tmp_path: Path) -> None:
     async def body() -> None:
         one = await Member(tmp_path / "1", 1).start()
-        one.server.posted_bytes = POSTED_BYTES_MAX
+        one.server.reception.posted_bytes = POSTED_BYTES_MAX
         message = Message(MSG_HEARTBEAT, 1, 2, 5).encode()
         assert (await ask(one.port, request("POST", "/raft", message)))[0] == 503
-        one.server.posted_bytes -= POSTED_BYTES_MAX
+        one.server.reception.posted_bytes -= POSTED_BYTES_MAX
         assert (await ask(one.port, request("POST", "/raft", message)))[0] == 204
-        assert one.server.posted_bytes == 0
+        assert one.server.reception.posted_bytes == 0
         await one.stop()
 
     run(body())
