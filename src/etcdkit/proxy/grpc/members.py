@@ -32,7 +32,7 @@ from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.grpc.channel import ClientStream
 from etcdkit.transport.grpc.client_call import Metadata, unary_result
 from etcdkit.transport.grpc.keepalive import Keepalive
-from etcdkit.transport.http2.client import Http2Session
+from etcdkit.transport.http2.client_interface import Http2Session
 
 # As etcd's proxy.
 DIAL_SECONDS_MAX: Final = 5.0

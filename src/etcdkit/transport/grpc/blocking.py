@@ -42,7 +42,8 @@ from etcdkit.transport.grpc import client_call, dial
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.keepalive import HEALTH_PATH
 from etcdkit.transport.grpc.race import Attempt, Race, Steps
-from etcdkit.transport.http2.client import Http2Session, Http2Stream, load_implementation
+from etcdkit.transport.http2.client import load_implementation
+from etcdkit.transport.http2.client_interface import Http2Session, Http2Stream
 
 if TYPE_CHECKING:
     import ssl

@@ -31,7 +31,8 @@ from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.keepalive import HEALTH_PATH, drop_silent, ping_now
 from etcdkit.transport.host_names import find_addresses
-from etcdkit.transport.http2.client import Http2Endpoint, Http2Session, Http2Stream, load_implementation
+from etcdkit.transport.http2.client import load_implementation
+from etcdkit.transport.http2.client_interface import Http2Endpoint, Http2Session, Http2Stream
 
 if TYPE_CHECKING:
     import ssl

@@ -25,7 +25,7 @@ from etcdkit.base.errors import (
 )
 from etcdkit.base.version import RELEASE
 from etcdkit.transport.dial.reasons import grpc_dial_text
-from etcdkit.transport.http2.client import Http2Session, Http2Stream
+from etcdkit.transport.http2.client_interface import Http2Session, Http2Stream
 from etcdkit.transport.http2.outcome import CONNECTION_LOST, TOO_LARGE
 
 if TYPE_CHECKING:

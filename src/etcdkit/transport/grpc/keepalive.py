@@ -18,7 +18,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.display.reprs import describe
-from etcdkit.transport.http2.client import Http2Endpoint, Http2Session
+from etcdkit.transport.http2.client_interface import Http2Endpoint, Http2Session
 
 # grpc-go's: shorter times between pings are raised to this one.
 PING_SECONDS_MIN: Final = 10.0

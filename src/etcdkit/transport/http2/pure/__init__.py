@@ -1,1 +1,1 @@
-"""HTTP/2 on the library h2: the client side (see `http2.client`), and in `server` the server side."""
+"""HTTP/2 on the library h2: the client side (see `http2.client_interface`), and in `server` the server side."""

@@ -5,15 +5,22 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
+from etcdkit.transport.http2.client_interface import Http2Session
 from etcdkit.transport.http2.limits import TICK_SECONDS
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
 
     from etcdkit.transport.grpc.client_call import ClientHooks
-    from etcdkit.transport.http2.pure.session import PureSession
+
+
+class TimedSession(Http2Session, Protocol):
+    """A session, with the checks that its endpoint runs periodically."""
+
+    def expire(self, now: float) -> None: ...
+    def check_keepalive(self, now: float, *, seconds: float, timeout_seconds: float) -> None: ...
 
 
 @dataclass(eq=False)
@@ -24,10 +31,10 @@ class PureEndpoint:
     message_bytes_max: int
     stream_window_bytes: int
     connection_window_bytes: int
-    connected: list[PureSession] = field(default_factory=list, init=False)
+    connected: list[TimedSession] = field(default_factory=list, init=False)
     _has_timer: bool = field(default=False, init=False)
 
-    def sessions(self) -> list[PureSession]:
+    def sessions(self) -> list[TimedSession]:
         return list(self.connected)
 
     def flush(self) -> None:
@@ -36,12 +43,7 @@ class PureEndpoint:
 
     def expire(self, now: float) -> None:
         for session in self.sessions():
-            for call in session.open_calls():
-                if call.deadline > now:
-                    self.watch_deadlines()
-                elif call.deadline:
-                    call.expired = True
-                    call.reset()
+            session.expire(now)
 
     def watch_deadlines(self) -> None:
         if self.loop is not None and not self._has_timer:

@@ -98,6 +98,14 @@ class PureSession:
             self._connection.ping(bytes(8))
             self._schedule_flush()
 
+    def expire(self, now: float) -> None:
+        for call in self.open_calls():
+            if call.deadline > now:
+                self.endpoint.watch_deadlines()
+            elif call.deadline:
+                call.expired = True
+                call.reset()
+
     def check_keepalive(self, now: float, *, seconds: float, timeout_seconds: float) -> None:
         if self._has_read:
             self._has_read = False

@@ -4,25 +4,37 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from h2.errors import ErrorCodes
 
+from etcdkit.transport.http2.client_interface import Http2Session
 from etcdkit.transport.http2.limits import HIGH_MARK_BYTES, LOW_MARK_BYTES
 from etcdkit.transport.http2.outcome import BAD_FLAG, NO_ENCODING, TOO_LARGE, TRUNCATED
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.call import StreamHandler
     from etcdkit.transport.http2.pure.connection import Connection
-    from etcdkit.transport.http2.pure.session import PureSession
+    from etcdkit.transport.http2.pure.endpoint import PureEndpoint
 
 # Before each message: whether it is compressed, and its size.
 PREFIX: Final = struct.Struct(">BI")
 
 
+class StreamOwner(Http2Session, Protocol):
+    """What a call needs of its session."""
+
+    endpoint: PureEndpoint
+    last_stream_id: int
+
+    def schedule(self, call: PureStream) -> None: ...
+    def reset_call(self, call: PureStream, error: int) -> None: ...
+    def end_call(self, call: PureStream, error: int) -> None: ...
+
+
 class PureStream:
     def __init__(
-        self, session: PureSession, stream_id: int, handler: StreamHandler, *, is_unary: bool, deadline: float
+        self, session: StreamOwner, stream_id: int, handler: StreamHandler, *, is_unary: bool, deadline: float
     ) -> None:
         self.session = session
         self.id = stream_id

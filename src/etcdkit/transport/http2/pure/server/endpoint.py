@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import KW_ONLY, dataclass
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from etcdkit.transport.http2 import limits
 
@@ -13,8 +13,25 @@ if TYPE_CHECKING:
 
     from etcdkit.transport.flow.budget import Budget
     from etcdkit.transport.http2.pure.server.methods import PureMethod
-    from etcdkit.transport.http2.pure.server.session import ServerSession
-    from etcdkit.transport.http2.pure.server.stream import ServerStream
+
+
+class SweptSession(Protocol):
+    """What the endpoint needs of a session."""
+
+    def flush(self) -> None: ...
+    def maybe_drop(
+        self,
+        now: float,
+        *,
+        preface_seconds: float,
+        headers_seconds: float,
+        keepalive_seconds: float,
+        keepalive_timeout_seconds: float,
+    ) -> bool: ...
+
+
+class TimedCall(Protocol):
+    def end_late(self) -> None: ...
 
 
 @dataclass(eq=False)
@@ -34,9 +51,9 @@ class ServerEndpoint:
 
     def __post_init__(self) -> None:
         self.streams_announced = min(self.streams_announced, self.streams_max)
-        self.connected: dict[ServerSession, None] = {}
-        self.deadlines: dict[ServerStream, float] = {}
-        self._dirty: dict[ServerSession, None] = {}
+        self.connected: dict[SweptSession, None] = {}
+        self.deadlines: dict[TimedCall, float] = {}
+        self._dirty: dict[SweptSession, None] = {}
         self._is_flush_scheduled = False
         self._has_timer = False
 
@@ -44,10 +61,10 @@ class ServerEndpoint:
     def connections(self) -> int:
         return len(self.connected)
 
-    def sessions(self) -> list[ServerSession]:
+    def sessions(self) -> list[SweptSession]:
         return list(self.connected)
 
-    def mark_dirty(self, session: ServerSession) -> None:
+    def mark_dirty(self, session: SweptSession) -> None:
         """Make sure that the session is flushed before the turn ends."""
         self._dirty[session] = None
         if not self._is_flush_scheduled and self.loop is not None:

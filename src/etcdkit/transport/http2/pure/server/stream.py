@@ -8,9 +8,9 @@ Rules
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from h2.errors import ErrorCodes
 
@@ -24,18 +24,48 @@ from etcdkit.transport.http2.pure.stream import PREFIX
 from etcdkit.transport.http2.texts import percent_encode
 
 if TYPE_CHECKING:
+    from etcdkit.transport.flow.budget import Accounts
     from etcdkit.transport.flow.pool import Claim, Pool
     from etcdkit.transport.grpc.call import StreamHandler
+    from etcdkit.transport.http2.conduct import Conduct
+    from etcdkit.transport.http2.pure.server.connection import ServerConnection
+    from etcdkit.transport.http2.pure.server.endpoint import ServerEndpoint
     from etcdkit.transport.http2.pure.server.request import Fields, RequestFields
-    from etcdkit.transport.http2.pure.server.session import ServerSession
 
 # A call with a shorter grpc-timeout is refused before its handler.
 TIMEOUT_SECONDS_MIN: Final = 1e-6
 _TRAILERS_OK: Final = [(b"grpc-status", b"0"), (b"grpc-message", b"")]
 
 
+class ServerStreamOwner(Protocol):
+    """What a call needs of its session. `ServerSession` describes each part."""
+
+    endpoint: ServerEndpoint
+    h2: ServerConnection
+    conduct: Conduct
+    accounts: Accounts
+    peer: str
+    bridge: Any
+    running: int
+    zombies: int
+    data_frames: int
+    uploaded_bytes: int
+    stream_window_bytes: int
+
+    def peer_common_name(self) -> bytes | None: ...
+    def post(self, call: ServerStream, event: Callable[[], None]) -> None: ...
+    def schedule(self, call: ServerStream) -> None: ...
+    def send_fields(self, call: ServerStream, fields: Fields, *, is_last: bool = False) -> None: ...
+    def has_window(self, call: ServerStream) -> bool: ...
+    def reset_call(self, call: ServerStream, error: int) -> None: ...
+    def end_call(self, call: ServerStream, error: int) -> None: ...
+    def count_reset(self, *, had_response: bool) -> None: ...
+    def begin_timing(self, call: ServerStream, size: int) -> None: ...
+    def end_timing(self, call: ServerStream, *, is_complete: bool) -> None: ...
+
+
 class ServerStream:
-    def __init__(self, session: ServerSession, stream_id: int, request: RequestFields) -> None:
+    def __init__(self, session: ServerStreamOwner, stream_id: int, request: RequestFields) -> None:
         self.session = self.connection = session
         self.id = stream_id
         self.peer = session.peer
