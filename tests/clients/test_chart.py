@@ -283,7 +283,7 @@ def test_the_startup_probe_succeeds_only_with_authentication_on(tmp_path, flags)
     def succeeds(*command):
         return subprocess.run(command, env=environment, check=False).returncode == 0
 
-    def ctl(*arguments):
+    def is_allowed(*arguments):
         return succeeds(reference_binary("etcdctl"), f"--endpoints={member.client_url}", *arguments)
 
     def probe(secret):
@@ -292,15 +292,15 @@ def test_the_startup_probe_succeeds_only_with_authentication_on(tmp_path, flags)
 
     options = {"binary": PROGRAMS / "etcd", "client_scheme": "https", "wait": False}
     with start_etcd(tmp_path, flags=flags, **options) as member:
-        wait_until(lambda: ctl("get", "key"))
-        assert ctl("user", "add", "root:earlier")
+        wait_until(lambda: is_allowed("get", "key"))
+        assert is_allowed("user", "add", "root:earlier")
 
         assert not probe("")
         assert probe(f"\ufeff{password}\r\n")
         assert probe("outdated")
 
-        assert not ctl("get", "key")
-        assert ctl(f"--user=root:{password}", "get", "key")
+        assert not is_allowed("get", "key")
+        assert is_allowed(f"--user=root:{password}", "get", "key")
 
     environment |= {"ETCDCTL_DIAL_TIMEOUT": "10ms", "ETCDCTL_COMMAND_TIMEOUT": "10ms"}
     assert not probe(password)

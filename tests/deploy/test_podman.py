@@ -40,7 +40,7 @@ def host(tmp_path_factory):
         yield box
 
 
-def ctl(host, container, *arguments):
+def container_ctl(host, container, *arguments):
     return host.run("podman", "exec", container, "etcdctl", *TIMEOUTS, *arguments)
 
 
@@ -53,7 +53,7 @@ def stop(host, container):
 def test_a_member_keeps_its_data_in_the_volume_with_each_form_of_command_line(host):
     start = ("podman", "run", "--detach", "--volume=data:/var/lib/etcdkit", IMAGE)
     member = host.run(*start, "--name", "x")
-    ctl(host, member, "put", "key", "value")
+    container_ctl(host, member, "put", "key", "value")
     assert host.run("podman", "exec", member, "stat", "-c%u:%g", "/var/lib/etcdkit/data/member/wal") == "999:999"
     assert stop(host, member) == 0
 
@@ -105,7 +105,7 @@ def test_the_volume_of_an_old_image_is_used(host, old_data, tmp_path, old, place
 
     member = host.run("podman", "run", "--detach", "--network=none", *options, *command.replace("IMAGE", IMAGE).split())
 
-    assert ctl(host, member, "get", "key") == ("" if old == "empty" else f"key\n{old}")
+    assert container_ctl(host, member, "get", "key") == ("" if old == "empty" else f"key\n{old}")
     assert stop(host, member) == 0
     assert (volume / folder / "member/wal").is_dir()
 
@@ -120,7 +120,7 @@ def test_no_member_starts_empty_beside_data_in_another_place(host, old_data, tmp
     assert f"{place}{folder} has data" in host.run("sh", "-c", f"podman logs {member} 2>&1")
 
     member = host.run(*start, f"--data-dir={place}{folder}")
-    assert ctl(host, member, "get", "key") == "key\n3.5"
+    assert container_ctl(host, member, "get", "key") == "key\n3.5"
     assert stop(host, member) == 0
 
 
@@ -129,8 +129,8 @@ def test_the_tools_resolve_paths_in_upstreams_directory_and_below_the_root(host,
     volumes = (f"--volume={tmp_path}:/var/lib/etcd", f"--volume={tmp_path}/other:/backup")
     member = host.run("podman", "run", "--detach", "--network=none", *volumes, IMAGE)
 
-    ctl(host, member, "snapshot", "save", "first.db")
-    ctl(host, member, "snapshot", "save", "backup/second.db")
+    container_ctl(host, member, "snapshot", "save", "first.db")
+    container_ctl(host, member, "snapshot", "save", "backup/second.db")
     host.run("podman", "exec", member, "etcdutl", "snapshot", "restore", "/backup/second.db", "--data-dir=restored")
     host.run("podman", "exec", member, "sh", "-ec", f"etcdctl {' '.join(TIMEOUTS)} snapshot save third.db; rm third.db")
 
@@ -150,11 +150,11 @@ def test_compose_starts_three_healthy_members_that_keep_their_data(host):
         wait_until(lambda: all(map(is_healthy, members)), pause_seconds=2)
 
     start()
-    ctl(host, members[0], "put", "key", "value")
+    container_ctl(host, members[0], "put", "key", "value")
     host.run(*compose, "down")
     start()
 
-    assert [ctl(host, member, "get", "key") for member in members] == ["key\nvalue"] * 3
+    assert [container_ctl(host, member, "get", "key") for member in members] == ["key\nvalue"] * 3
     for port in (2379, 22379, 32379):
         assert json.loads(host.run("curl", "--silent", f"http://127.0.0.1:{port}/health"))["health"] == "true"
     assert [stop(host, member) for member in members[1:]] == [0, 0]

@@ -93,7 +93,7 @@ def guest(disks, tmp_path):
         yield guest
 
 
-def ctl(guest, arguments):
+def guest_ctl(guest, arguments):
     return guest.run(f"set -a; . /etc/etcd/backup.conf; /opt/etcdkit/bin/etcdctl {arguments}")
 
 
@@ -115,14 +115,14 @@ def test_install_crash_backup_restore_and_shutdown(guest):
     write_fstab(guest, "LABEL=etcd", "/var/lib/etcd")
     guest.run("systemctl enable --now etcd")
     assert guest.run("stat --format '%U %m' /var/lib/etcd/default.etcd/member") == "etcd /var/lib/etcd"
-    ctl(guest, "user add root --no-password")
-    ctl(guest, "auth enable")
-    ctl(guest, "put key saved")
+    guest_ctl(guest, "user add root --no-password")
+    guest_ctl(guest, "auth enable")
+    guest_ctl(guest, "put key saved")
     guest.run("test -s /var/log/etcd/audit.log")
 
     guest.run("systemctl kill --signal=KILL etcd")
     guest.wait_until("systemctl show --property=NRestarts etcd | grep =1 && systemctl is-active etcd")
-    assert ctl(guest, "get key") == "key\nsaved"
+    assert guest_ctl(guest, "get key") == "key\nsaved"
 
     # The random delay of up to five minutes would begin again after the change of the clock.
     guest.run("sed -i /^RandomizedDelaySec=/d etcd-backup.timer")
@@ -133,13 +133,13 @@ def test_install_crash_backup_restore_and_shutdown(guest):
 
     guest.run("systemctl disable --now etcd-backup.timer; systemctl enable --now etcd-archive")
     guest.wait_until("test -s /var/lib/etcd-archive/times.journal")
-    ctl(guest, "put key later")
+    guest_ctl(guest, "put key later")
     guest.run("systemctl stop etcd; systemctl stop etcd-archive")
     assert guest.run("systemctl --failed --no-legend") == ""
     assert guest.run("/opt/etcdkit/bin/etcdutl snapshot get /var/lib/etcd-archive/*-2-3.db key").endswith("later")
 
     guest.run(RESTORE)
-    assert ctl(guest, "get key") == "key\nsaved"
+    assert guest_ctl(guest, "get key") == "key\nsaved"
 
     # In the old folder, the archiver would wait ten minutes before it saves the restored cluster.
     guest.run("rm -r /var/lib/etcd-archive; systemctl start etcd-archive")
@@ -176,7 +176,7 @@ def test_upgrade_and_rollback_by_the_link(guest):
     new = guest.run("readlink /opt/etcdkit")
     guest.run(f"rm /opt/etcdkit; cp -al {new} /opt/etcdkit; sed -i '1s|{new}|/opt/etcdkit|' /opt/etcdkit/bin/etcd*")
     guest.run(INSTALL_UNIT + "systemctl start etcd")
-    ctl(guest, "put key old")
+    guest_ctl(guest, "put key old")
     assert "cannot overwrite directory" in guest.run(f"new={new}\n{UPGRADE}", code=1)
 
     guest.run(MAKE_LINK)
@@ -185,35 +185,35 @@ def test_upgrade_and_rollback_by_the_link(guest):
     assert running() == {new}
     guest.run(ROLL_BACK)
     assert running() == {"/opt/etcdkit-old"}
-    assert ctl(guest, "get key") == "key\nold"
+    assert guest_ctl(guest, "get key") == "key\nold"
 
 
 def test_upgrade_from_the_released_unit(guest):
     guest.run(f"cp {RELEASED_UNIT.name} /etc/systemd/system/etcd.service; systemctl enable --now etcd")
-    ctl(guest, "put key old")
+    guest_ctl(guest, "put key old")
     guest.run("systemctl stop etcd; test -L /var/lib/etcd")
     guest.run("mount LABEL=etcd /mnt; cp -aT /var/lib/private/etcd /mnt; umount /mnt")
 
     guest.run(INSTALL_UNIT + "systemctl start etcd")
-    assert ctl(guest, "get key") == "key\nold"
+    assert guest_ctl(guest, "get key") == "key\nold"
 
     # The same data on a disk, at the only mount point that worked with the released unit.
     guest.run("systemctl stop etcd; rm -r /var/lib/etcd; ln -s private/etcd /var/lib/etcd")
     write_fstab(guest, "LABEL=etcd", "/var/lib/private/etcd")
     expect_refusal(guest, "/var/lib/private/etcd")
     guest.run(CHANGE_MOUNT_POINT)
-    assert ctl(guest, "get key") == "key\nold"
+    assert guest_ctl(guest, "get key") == "key\nold"
 
 
 def test_migration_from_the_package_of_debian(guest):
     guest.run("dpkg --install etcd-server_*.deb")
-    ctl(guest, "put key packaged")
-    members = ctl(guest, "member list")
+    guest_ctl(guest, "put key packaged")
+    members = guest_ctl(guest, "member list")
 
     guest.run("systemctl stop etcd\n" + INSTALL_UNIT)
     expect_refusal(guest, "/var/lib/etcd/default/member")
 
     guest.run(COPY_SETTINGS + REMOVE_PACKAGE + INSTALL_UNIT + "systemctl enable --now etcd")
     assert "/opt/etcdkit/bin/etcd" in guest.run("systemctl show --property=ExecStart etcd")
-    assert ctl(guest, "get key") == "key\npackaged"
-    assert ctl(guest, "member list") == members
+    assert guest_ctl(guest, "get key") == "key\npackaged"
+    assert guest_ctl(guest, "member list") == members

@@ -19,7 +19,6 @@ Rules
 from __future__ import annotations
 
 import shutil
-import subprocess
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
@@ -28,12 +27,12 @@ from pathlib import Path
 from etcdkit.base.errors import EtcdError, RoleAlreadyExist, UserAlreadyExist
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as pb
+from tests.support import etcdctl
 from tests.support.certificates import Tls, make_tls
 from tests.support.harness import (
     START_ATTEMPTS_MAX,
     EtcdProcess,
     Fork,
-    clean_environment,
     free_port,
     start_etcd,
     wait_until_healthy,
@@ -204,15 +203,8 @@ class RunningCluster:
         patience = [] if arguments[0] == "endpoint" or at else [f"--command-timeout={PATIENCE_SECONDS}s"]
         if patience and self.password:  # the login has a timeout of its own
             patience.append(f"--dial-timeout={PATIENCE_SECONDS}s")
-        flags = [f"--endpoints={at.client_url if at else self.endpoints}", *self.ctl_flags, *patience]
-        done = subprocess.run(
-            [*(ctl or [str(reference_binary("etcdctl"))]), *flags, *arguments],
-            capture_output=True,
-            text=True,
-            env=clean_environment(),
-            timeout=PATIENCE_SECONDS,
-            check=False,
-        )
+        endpoints, program = at.client_url if at else self.endpoints, ctl or [reference_binary("etcdctl")]
+        done = etcdctl.ctl(endpoints, *self.ctl_flags, *patience, *arguments, program=program)
         if done.returncode:
             raise RuntimeError(f"etcdctl {' '.join(arguments)}: {done.stderr}")
         return done.stdout

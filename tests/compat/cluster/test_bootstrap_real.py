@@ -32,6 +32,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.storage.wal import WalContents, WalSnapshot, read_contents
 from etcdkit.transport.http1.fetch import fetch
+from tests.support.etcdctl import real_ctl
 from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd, wait_until_healthy
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
@@ -311,8 +312,8 @@ def test_ours_and_a_real_member_discover_each_other(cluster: Cluster, tmp_path: 
 def test_three_of_ours_discover_each_other_in_v3_keys(cluster: Cluster) -> None:
     config = Config(discovery_endpoints=(cluster.members["m1"].endpoint,), discovery_token="v3", discovery="")
     size_key = ["put", "/_etcd/registry/v3/_config/size", "3"]
-    ctl = [str(reference_binary("etcdctl")), f"--endpoints={cluster.members['m1'].endpoint}"]
-    subprocess.run([*ctl, *size_key], env=clean_environment(), check=True, capture_output=True)
+    real_ctl = [str(reference_binary("etcdctl")), f"--endpoints={cluster.members['m1'].endpoint}"]
+    subprocess.run([*real_ctl, *size_key], env=clean_environment(), check=True, capture_output=True)
 
     async def scenario() -> list[tuple[list[str], int]]:
         existing_cluster = (
@@ -341,8 +342,10 @@ def stopped(tmp_path_factory: pytest.TempPathFactory) -> Cluster:
         second = plan_new_cluster(cluster.urls, "m2", TOKEN).member_id
         move = [str(reference_binary("etcdctl")), f"--endpoints={endpoints}", "move-leader", f"{second:x}"]
         subprocess.run(move, env=clean_environment(), check=True, capture_output=True)
-        ctl(cluster.members["m1"], "put", "a", "1")
-        assert ctl(cluster.members["m1"], "get", "a") == "a\n1\n"  # it has applied all that the leader has
+        real_ctl(cluster.members["m1"].endpoint, "put", "a", "1")
+        assert (
+            real_ctl(cluster.members["m1"].endpoint, "get", "a") == "a\n1\n"
+        )  # it has applied all that the leader has
         cluster.members["m1"].stop()
     return cluster
 
@@ -372,9 +375,9 @@ def test_what_is_forced_is_what_a_real_member_forces(stopped: Cluster, tmp_path:
     assert ours.is_alone and ours.hard_state.commit == count + 2
     # And a real one takes it from there, without being forced.
     with start_etcd(tmp_path, binary=reference_binary("etcd"), name="m1", data_dir=tmp_path / "ours") as real:
-        ctl = [str(reference_binary("etcdctl")), f"--endpoints={real.endpoint}"]
+        real_ctl = [str(reference_binary("etcdctl")), f"--endpoints={real.endpoint}"]
         listed = subprocess.run(
-            [*ctl, "member", "list"], env=clean_environment(), check=True, capture_output=True, text=True
+            [*real_ctl, "member", "list"], env=clean_environment(), check=True, capture_output=True, text=True
         )
         assert len(listed.stdout.splitlines()) == 1
 
@@ -382,19 +385,13 @@ def test_what_is_forced_is_what_a_real_member_forces(stopped: Cluster, tmp_path:
 # -- with members of ours that live
 
 
-def ctl(member: EtcdProcess, *arguments: str) -> str:
-    command = [str(reference_binary("etcdctl")), f"--endpoints={member.endpoint}", *arguments]
-    done = subprocess.run(command, env=clean_environment(), capture_output=True, text=True, check=True)
-    return done.stdout
-
-
 def test_ours_joins_a_real_cluster_and_goes_on_alone_when_it_is_forced(tmp_path: Path) -> None:
     ours_port = free_port()
     ours_url = f"http://127.0.0.1:{ours_port}"
     with ExitStack() as stack:
         real = stack.enter_context(start_etcd(tmp_path, binary=reference_binary("etcd"), name="real"))
-        ctl(real, "put", "a", "1")
-        ctl(real, "member", "add", "ours", f"--peer-urls={ours_url}")
+        real_ctl(real.endpoint, "put", "a", "1")
+        real_ctl(real.endpoint, "member", "add", "ours", f"--peer-urls={ours_url}")
         ours = stack.enter_context(
             start_etcd(
                 tmp_path,
@@ -405,20 +402,20 @@ def test_ours_joins_a_real_cluster_and_goes_on_alone_when_it_is_forced(tmp_path:
                 binary=ours_binary("etcd"),
             )
         )
-        assert ctl(ours, "get", "a") == "a\n1\n"
-        ctl(ours, "put", "b", "2")
-        assert ctl(ours, "member", "list") == ctl(real, "member", "list")
-        assert f"started, ours, {ours_url}, {ours.client_url}, false" in ctl(real, "member", "list")
+        assert real_ctl(ours.endpoint, "get", "a") == "a\n1\n"
+        real_ctl(ours.endpoint, "put", "b", "2")
+        assert real_ctl(ours.endpoint, "member", "list") == real_ctl(real.endpoint, "member", "list")
+        assert f"started, ours, {ours_url}, {ours.client_url}, false" in real_ctl(real.endpoint, "member", "list")
         # As a crash: what was acknowledged last is in the log, its commit may not be.
         real.kill()
         ours.kill()
 
     with start_etcd(tmp_path, name="ours", flags=("--force-new-cluster",), binary=ours_binary("etcd")) as forced:
-        assert ctl(forced, "get", "", "--prefix") == "a\n1\nb\n2\n"
-        ctl(forced, "put", "c", "3")
-        assert len(ctl(forced, "member", "list").splitlines()) == 1
+        assert real_ctl(forced.endpoint, "get", "", "--prefix") == "a\n1\nb\n2\n"
+        real_ctl(forced.endpoint, "put", "c", "3")
+        assert len(real_ctl(forced.endpoint, "member", "list").splitlines()) == 1
     with start_etcd(tmp_path, name="ours", binary=ours_binary("etcd")) as again:
-        assert ctl(again, "get", "c") == "c\n3\n"
+        assert real_ctl(again.endpoint, "get", "c") == "c\n3\n"
 
 
 @pytest.mark.parametrize("kind", ["v2", "v3"])
@@ -428,13 +425,16 @@ def test_two_of_ours_discover_each_other_and_are_a_cluster(cluster: Cluster, tmp
         set_v2_size(cluster, "program", 2)
         flags = [f"--discovery={v2_url(cluster, 'program')}"]
     else:
-        ctl(service, "put", "/_etcd/registry/program/_config/size", "2")
+        real_ctl(service.endpoint, "put", "/_etcd/registry/program/_config/size", "2")
         flags = ["--discovery-token=program", f"--discovery-endpoints={service.endpoint}"]
     start = partial(start_etcd, binary=ours_binary("etcd"), initial_cluster="", flags=flags, wait=False)
     with start(tmp_path, name="a") as first, start(tmp_path, name="b") as second:
         members = first, second
         for running in members:
             wait_until_healthy(running)
-        ctl(members[0], "put", "a", "1")
-        assert ctl(members[1], "get", "a") == "a\n1\n"
-        assert sorted(line.split(", ")[2] for line in ctl(members[0], "member", "list").splitlines()) == ["a", "b"]
+        real_ctl(members[0].endpoint, "put", "a", "1")
+        assert real_ctl(members[1].endpoint, "get", "a") == "a\n1\n"
+        assert sorted(line.split(", ")[2] for line in real_ctl(members[0].endpoint, "member", "list").splitlines()) == [
+            "a",
+            "b",
+        ]

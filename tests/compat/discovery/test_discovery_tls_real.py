@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import json
 import ssl
-import subprocess
 import urllib.request
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
@@ -21,10 +20,10 @@ from etcdkit.client.tls import default_context
 from etcdkit.embed.discovery.v2 import V2Discovery
 from tests.compat.security.test_tls_real import start_secure
 from tests.support.certificates import Authority, Pair
-from tests.support.harness import EtcdProcess, clean_environment, start_etcd
+from tests.support.etcdctl import real_ctl
+from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
-from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=5)
 
@@ -42,15 +41,8 @@ class Service:
         self.url = f"https://127.0.0.1:{etcd.port}"
 
     def ctl(self, *arguments: str, user: str = "") -> str:
-        command = [str(reference_binary("etcdctl")), f"--endpoints={self.url}", f"--cacert={self.authority.cert}"]
-        command += [f"--cert={self.pair.cert}", f"--key={self.pair.key}", *([f"--user={user}"] if user else [])]
-        command += [f"--dial-timeout={PATIENCE_SECONDS}s", f"--command-timeout={PATIENCE_SECONDS}s"]
-        environment = clean_environment({"ETCDCTL_API": "3"})
-        done = subprocess.run(
-            [*command, *arguments], capture_output=True, text=True, env=environment, timeout=PATIENCE_SECONDS
-        )
-        assert done.returncode == 0, done.stderr
-        return done.stdout
+        flags = [f"--cacert={self.authority.cert}", f"--cert={self.pair.cert}", f"--key={self.pair.key}"]
+        return real_ctl(self.url, *flags, *([f"--user={user}"] if user else []), *arguments)
 
     def make_v2_token(self, name: str) -> str:
         url = f"{self.url}/v2/keys/{name}"

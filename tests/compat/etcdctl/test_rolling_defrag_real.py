@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.compat.storage.test_backup_real import ctl
+from tests.support.etcdctl import ctl
 from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until

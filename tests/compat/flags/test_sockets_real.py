@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.certificates import Authority
+from tests.support.etcdctl import ctl
 from tests.support.harness import clean_environment
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
@@ -72,15 +73,9 @@ class SocketEtcd:
         self.stop()
 
 
-def ctl(folder: Path, whose: str, *arguments: str) -> str:
-    done = subprocess.run(
-        [binary(whose, "etcdctl"), *arguments],
-        capture_output=True,
-        text=True,
-        env=clean_environment({"ETCDCTL_API": "3"} if whose == "real" else {}),
-        timeout=PATIENCE_SECONDS,
-        cwd=folder,
-    )
+def ctl_in(folder: Path, whose: str, *arguments: str) -> str:
+    environment = {"ETCDCTL_API": "3"} if whose == "real" else {}
+    done = ctl(None, *arguments, program=[binary(whose, "etcdctl")], environment=environment, cwd=folder)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -111,9 +106,9 @@ def test_clients_peers_and_metrics_by_sockets(tmp_path: Path, whose: str) -> Non
         etcd.wait_ready()
         for client in WHOSE:
             for endpoint in ("unix://solo:1", "unix:solo:1", f"unix://{tmp_path}/solo:1", f"unix:{tmp_path}/solo:1"):
-                assert ctl(tmp_path, client, f"--endpoints={endpoint}", "put", "a", endpoint) == "OK\n"
-                assert ctl(tmp_path, client, f"--endpoints={endpoint}", "get", "a") == f"a\n{endpoint}\n"
-        assert "started, solo, unix://solo:2, unix://solo:1, false" in ctl(
+                assert ctl_in(tmp_path, client, f"--endpoints={endpoint}", "put", "a", endpoint) == "OK\n"
+                assert ctl_in(tmp_path, client, f"--endpoints={endpoint}", "get", "a") == f"a\n{endpoint}\n"
+        assert "started, solo, unix://solo:2, unix://solo:1, false" in ctl_in(
             tmp_path, "real", "--endpoints=unix://solo:1", "member", "list"
         )
         assert get(tmp_path / "solo:1", "/version")[0] == 200
@@ -136,8 +131,8 @@ def test_members_reach_each_other_by_sockets(tmp_path: Path, second: str) -> Non
         for member in members:
             member.wait_ready()
         for client, source, target in (("real", "m0", "m1"), ("ours", "m1", "m0")):
-            assert ctl(tmp_path, client, f"--endpoints=unix://{source}:1", "put", source, "x") == "OK\n"
-            assert ctl(tmp_path, client, f"--endpoints=unix://{target}:1", "get", source) == f"{source}\nx\n"
+            assert ctl_in(tmp_path, client, f"--endpoints=unix://{source}:1", "put", source, "x") == "OK\n"
+            assert ctl_in(tmp_path, client, f"--endpoints=unix://{target}:1", "get", source) == f"{source}\nx\n"
 
 
 @pytest.mark.parametrize("whose", WHOSE)
@@ -151,8 +146,8 @@ def test_tls_over_a_socket(tmp_path: Path, whose: str) -> None:
         for client in WHOSE:
             for endpoint in ("unixs://solo:1", f"unixs://{tmp_path}/solo:1"):
                 options = (f"--endpoints={endpoint}", f"--cacert={authority.cert}")
-                assert ctl(tmp_path, client, *options, "put", "a", client) == "OK\n"
-                assert ctl(tmp_path, client, *options, "get", "a") == f"a\n{client}\n"
+                assert ctl_in(tmp_path, client, *options, "put", "a", client) == "OK\n"
+                assert ctl_in(tmp_path, client, *options, "get", "a") == f"a\n{client}\n"
 
 
 def test_members_with_tls_over_sockets(tmp_path: Path) -> None:
@@ -167,8 +162,8 @@ def test_members_with_tls_over_sockets(tmp_path: Path) -> None:
         for member in members:
             member.wait_ready()
         options = (f"--cacert={authority.cert}", "--endpoints=unixs://m0:1,unixs://m1:1")
-        assert ctl(tmp_path, "ours", *options, "put", "a", "b") == "OK\n"
-        assert ctl(tmp_path, "real", *options, "get", "a") == "a\nb\n"
+        assert ctl_in(tmp_path, "ours", *options, "put", "a", "b") == "OK\n"
+        assert ctl_in(tmp_path, "real", *options, "get", "a") == "a\nb\n"
 
 
 def test_paths_of_any_kind_are_listened_on(tmp_path: Path) -> None:
@@ -178,7 +173,7 @@ def test_paths_of_any_kind_are_listened_on(tmp_path: Path) -> None:
         etcd.start(f"--listen-client-urls=unix://{path}", f"--advertise-client-urls=unix://{path}")
         etcd.wait_ready()
         for client in WHOSE:
-            assert ctl(tmp_path, client, f"--endpoints=unix://{path}", "put", "a", "b") == "OK\n"
+            assert ctl_in(tmp_path, client, f"--endpoints=unix://{path}", "put", "a", "b") == "OK\n"
 
 
 def test_a_file_that_is_no_socket_stays(tmp_path: Path) -> None:

@@ -38,12 +38,12 @@ def client(member):
 
 
 @pytest.fixture
-def ctl(member, capsys):
+def run_here(member, capsys):
     """Runs etcdctl in this process, and returns what it has printed."""
 
-    def ctl(*words, at=member):
+    def run_here(*words, at=member):
         capsys.readouterr()
         assert run([f"--endpoints={at.endpoint}", f"--command-timeout={PATIENCE_SECONDS}s", *map(str, words)]) == 0
         return capsys.readouterr()
 
-    return ctl
+    return run_here

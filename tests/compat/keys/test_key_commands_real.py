@@ -19,85 +19,87 @@ from tests.support.patience import PATIENCE_SECONDS
 pytestmark = pytest.mark.slow(order=5)
 
 
-def test_ls(client, ctl):
-    assert ctl("ls").out == "" and "ETCDCTL_API=2 etcdctl ls" in ctl("ls").err
-    assert json.loads(ctl("ls", "-w=json").out)["entries"] == []
+def test_ls(client, run_here):
+    assert run_here("ls").out == "" and "ETCDCTL_API=2 etcdctl ls" in run_here("ls").err
+    assert json.loads(run_here("ls", "-w=json").out)["entries"] == []
     fill(client, dict.fromkeys([b"/a/b/1", b"/a/b/2", b"/a/c.d", b"/a/\x1b[2J\n\xff"], b""))
     revision = client.put("z", "")
-    assert ctl("ls", "/a/") == ("/a/\\x1b[2J\\x0a\\xff\n/a/b/\n/a/c.d\n", "")
-    assert ctl("ls", "/a/", "--separator=.").out.split()[1:] == ["/a/b/1", "/a/b/2", "/a/c."]
-    assert ctl("ls", "z", "--hex").out == "\\x7a\n"
+    assert run_here("ls", "/a/") == ("/a/\\x1b[2J\\x0a\\xff\n/a/b/\n/a/c.d\n", "")
+    assert run_here("ls", "/a/", "--separator=.").out.split()[1:] == ["/a/b/1", "/a/b/2", "/a/c."]
+    assert run_here("ls", "z", "--hex").out == "\\x7a\n"
     entries = [{"key": "L2Ev", "is_folder": True}, {"key": "eg==", "is_folder": False}]
-    assert json.loads(ctl("ls", "-w=json").out) == {"entries": entries, "revision": revision}
+    assert json.loads(run_here("ls", "-w=json").out) == {"entries": entries, "revision": revision}
 
 
-def test_a_key_that_looks_like_a_folder_keeps_its_name_and_gets_a_note(client, ctl):
+def test_a_key_that_looks_like_a_folder_keeps_its_name_and_gets_a_note(client, run_here):
     fill(client, dict.fromkeys([b"/a/", b"/a//", b"/a/b/"], b""))
-    out, err = ctl("ls", "/a/")
+    out, err = run_here("ls", "/a/")
     assert out.split() == ["/a/", "/a//", "/a/b/"]
     assert [line.partition(" is a key")[0] for line in err.splitlines()] == ["Note: /a/", "Note: /a//"]
 
 
 @pytest.mark.parametrize("command", ["ls", "export"])
-def test_the_prefix_flag_is_accepted(client, ctl, command):
+def test_the_prefix_flag_is_accepted(client, run_here, command):
     fill(client, {b"/a/1": b"", b"/b/1": b""})
-    assert ctl(command, "--prefix", "/a/") == ctl(command, "/a/", "--prefix") == ctl(command, "/a/")
+    assert run_here(command, "--prefix", "/a/") == run_here(command, "/a/", "--prefix") == run_here(command, "/a/")
 
 
-def test_history(client, ctl):
-    assert ctl("history", "k").out.startswith("The key does not exist.")
+def test_history(client, run_here):
+    assert run_here("history", "k").out.startswith("The key does not exist.")
     first, second = client.put("k", "1"), client.put("k", "2\x1b")
     lines = [f"revision {second}, version 2: 2\\x1b\n", f"revision {first}, version 1: 1\n"]
-    assert ctl("history", "k").out == "".join(lines) + "The history ends at the key's creation.\n"
+    assert run_here("history", "k").out == "".join(lines) + "The history ends at the key's creation.\n"
     client.rpc.kv.compact(second)
-    assert ctl("history", "k") == (lines[0] + "The history ends at a compaction: older versions are gone.\n", "")
+    assert run_here("history", "k") == (lines[0] + "The history ends at a compaction: older versions are gone.\n", "")
     version = {"key": "aw==", "value": "Mhs=", "version": 2, "created": first, "modified": second, "lease": ""}
-    assert json.loads(ctl("history", "k", "-w=json").out) == dict(versions=[version], revision=second, end="compacted")
+    assert json.loads(run_here("history", "k", "-w=json").out) == dict(
+        versions=[version], revision=second, end="compacted"
+    )
 
 
-def test_put_with_a_ttl(client, ctl):
-    assert ctl("put", "k", "v" * 1000, "--ttl=900").out == "OK\n"
+def test_put_with_a_ttl(client, run_here):
+    assert run_here("put", "k", "v" * 1000, "--ttl=900").out == "OK\n"
     assert 0 < client.lease_time_left(client.get("k").lease) <= 900
     before = leases(client)
     for words, text in [(["none", "--ignore-value"], "key not found"), (["k", "v" * 3_000_000], "larger than max")]:
         with pytest.raises(Exit, match=text):
-            ctl("put", "--ttl=900", *words)
+            run_here("put", "--ttl=900", *words)
     assert leases(client) == before
     with pytest.raises(Exit, match="larger than max"):  # only the response
-        ctl("put", "k", "applied", "--ttl=900", "--prev-kv", "--max-recv-bytes=500")
+        run_here("put", "k", "applied", "--ttl=900", "--prev-kv", "--max-recv-bytes=500")
     assert client.get("k").text == "applied"
 
 
-def test_what_an_import_writes_and_counts(client, ctl, tmp_path):
+def test_what_an_import_writes_and_counts(client, run_here, tmp_path):
     fill(client, dict.fromkeys(["new", "changed", "equal", "expiring"], "old"))
     client.put("lock", "", ttl=900)
     file = tmp_path / "export"
-    file.write_text(ctl("export").out * 2, encoding="utf-8-sig", newline="\r\n")
+    file.write_text(run_here("export").out * 2, encoding="utf-8-sig", newline="\r\n")
     client.delete("new"), client.delete("lock"), client.put("expiring", "old", ttl=900)
     fill(client, {"changed": "later", "other": "later"})
     before = client.read_all()
 
-    counts = json.loads(ctl("import", file, "--dry-run", "--overwrite", "-w=json").out)
+    counts = json.loads(run_here("import", file, "--dry-run", "--overwrite", "-w=json").out)
     assert counts == {"new": 1, "changed": 2, "equal": 1, "leased": 1, "written": 0}
     assert client.read_all() == before
-    assert ctl("import", file).out.splitlines() == [
+    assert run_here("import", file).out.splitlines() == [
         "1 new, 2 changed, 1 equal; 1 written",
         "Skipped 2 changed; --overwrite writes them.",
         "Skipped 1 that had a lease; --include-leased writes them without one.",
     ]
     assert client.get("changed").text == "later" and client.get("lock") is None
-    assert ctl("import", file, "--overwrite", "--include-leased").out == "1 new, 2 changed, 2 equal; 3 written\n"
+    assert run_here("import", file, "--overwrite", "--include-leased").out == "1 new, 2 changed, 2 equal; 3 written\n"
     assert list(content(client).values()) == [b"old", b"old", b"old", b"", b"old", b"later"]
     assert client.get("equal").version == 1 and not any(each.lease for each in client.scan())
 
 
-def test_an_empty_export_and_its_import_say_so(client, ctl, tmp_path):
-    exported = ctl("export")
+def test_an_empty_export_and_its_import_say_so(client, run_here, tmp_path):
+    exported = run_here("export")
     assert exported.out == '{"export_begin":true,"export_end":true}\n' and "No keys found" in exported.err
     (tmp_path / "export").write_text(exported.out)
-    assert "The file has no keys" in ctl("import", tmp_path / "export").err
+    assert "The file has no keys" in run_here("import", tmp_path / "export").err
     with pytest.raises(Exit, match="the input is empty"):
-        ctl("import", os.devnull)
+        run_here("import", os.devnull)
 
 
 def test_a_pipe_brings_back_a_deleted_prefix(client, member):
@@ -114,7 +116,7 @@ def test_a_pipe_brings_back_a_deleted_prefix(client, member):
     assert content(client) == numbered(300)
 
 
-def test_a_bad_last_line_stops_the_import_before_its_first_write(client, ctl, tmp_path):
+def test_a_bad_last_line_stops_the_import_before_its_first_write(client, run_here, tmp_path):
     for line, text in [
         (b"{", "expected one whole JSON object"),
         (file_of({b"/a/0001": b"other"}), "another value on line 2"),
@@ -122,11 +124,11 @@ def test_a_bad_last_line_stops_the_import_before_its_first_write(client, ctl, tm
     ]:
         (tmp_path / "export").write_bytes(file_of(numbered(150)) + line)
         with pytest.raises(Exit, match=f"line 151.*{text}.*Nothing was written"):
-            ctl("import", tmp_path / "export")
+            run_here("import", tmp_path / "export")
     assert content(client) == {}
 
 
-def test_a_role_for_one_prefix_on_a_member_with_low_limits(start, ctl, tmp_path, monkeypatch):
+def test_a_role_for_one_prefix_on_a_member_with_low_limits(start, run_here, tmp_path, monkeypatch):
     pairs, file = numbered(120) | numbered(10, bytes(3000)), tmp_path / "export"
     with start("--max-txn-ops=5", "--max-request-bytes=4000") as member:
         with Client(member.endpoint, timeout=PATIENCE_SECONDS) as root:
@@ -138,7 +140,7 @@ def test_a_role_for_one_prefix_on_a_member_with_low_limits(start, ctl, tmp_path,
             root.auth.enable()
 
         def app(*words):
-            return ctl("--user=app:secret", f"--dial-timeout={PATIENCE_SECONDS}s", *words, at=member)
+            return run_here("--user=app:secret", f"--dial-timeout={PATIENCE_SECONDS}s", *words, at=member)
 
         for key in ("readable", "writable"):
             file.write_bytes(file_of(pairs | {key.encode(): b""}))
@@ -152,19 +154,19 @@ def test_a_role_for_one_prefix_on_a_member_with_low_limits(start, ctl, tmp_path,
         file.write_text("secret\n")
         with file.open() as typed:
             monkeypatch.setattr(sys, "stdin", typed)
-            exported = ctl("--user=app", "export", "/a/", at=member)
+            exported = run_here("--user=app", "export", "/a/", at=member)
         assert len(exported.out.splitlines()) == 120 and exported.err == "Password: \n"
 
 
-def test_only_a_terminal_gets_a_progress_bar(client, ctl, tmp_path, monkeypatch):
+def test_only_a_terminal_gets_a_progress_bar(client, run_here, tmp_path, monkeypatch):
     monkeypatch.setattr(bulk, "REFRESH_SECONDS", 0)
     monkeypatch.setattr(bulk, "terminal_columns", lambda: 60)
     (tmp_path / "export").write_bytes(file_of({b"k": b"v"}))
     for step, *words in [("importing", "import", tmp_path / "export"), ("exporting", "export"), ("reading", "ls")]:
-        assert ctl(*words).err == ""
+        assert run_here(*words).err == ""
         screen, terminal = os.openpty()
         with open(screen, newline="\n") as shown, open(terminal, "w") as stderr, redirect_stderr(stderr):
-            ctl(*words)
+            run_here(*words)
             print(file=stderr, flush=True)
             *_, bar, erased, _, _ = shown.readline().split("\r")
         assert bar.startswith(f"{step} 1 / 1 Booo") and erased == " " * len(bar)

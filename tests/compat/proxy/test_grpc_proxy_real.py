@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import subprocess
 import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -18,7 +17,8 @@ from tests.compat.transcript import record
 from tests.compat.watching import Player
 from tests.support.compat.operations import Operation, generate
 from tests.support.compat.proxies import run_command, running_proxy
-from tests.support.harness import clean_environment, free_port, start_etcd
+from tests.support.etcdctl import real_ctl
+from tests.support.harness import free_port, start_etcd
 from tests.support.harness_cluster import HarnessMember, start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
@@ -48,17 +48,6 @@ def grpc_proxy(folder: Path, endpoints: str, *flags: str) -> Iterator[str]:
     words += [f"--endpoints={endpoints}", *flags]
     with running_proxy(ours_binary("etcd"), words, folder / "proxy.log", ready="started gRPC proxy"):
         yield address
-
-
-def ctl(address: str, *words: str) -> str:
-    return subprocess.run(
-        [str(reference_binary("etcdctl")), f"--endpoints={address}", f"--command-timeout={PATIENCE_SECONDS}s", *words],
-        capture_output=True,
-        text=True,
-        env=clean_environment(),
-        timeout=PATIENCE_SECONDS,
-        check=True,
-    ).stdout
 
 
 def get(url: str) -> str:
@@ -162,7 +151,7 @@ def test_a_thousand_watchers_cost_the_member_one(tmp_path: Path) -> None:
             for _ in range(WATCHERS):
                 stream.write(create(b"key"))
             assert {read(stream).watch_id for _ in range(WATCHERS)} == set(range(WATCHERS))
-            ctl(address, "put", "key", "value")
+            real_ctl(address, "put", "key", "value")
             events = [read(stream) for _ in range(WATCHERS)]
             metrics = get(f"http://{member.endpoint}/metrics")
 
@@ -191,7 +180,7 @@ def test_a_watch_goes_on_when_its_member_dies(tmp_path: Path) -> None:
                 cluster.ctl("move-leader", f"{others[0]:x}")
             dying.kill()
             for number in range(4):
-                assert ctl(address, "put", "key", str(number)) == "OK\n"
+                assert real_ctl(address, "put", "key", str(number)) == "OK\n"
                 assert read(stream).events[0].kv.value == str(number).encode()
             for member in cluster.members:  # An orderly stop would wait for the dead one.
                 member.kill()
@@ -205,16 +194,16 @@ def test_namespace_registration_and_metrics(tmp_path: Path) -> None:
         start_etcd(tmp_path, binary=reference_binary("etcd")) as member,
         grpc_proxy(tmp_path, member.endpoint, *flags) as address,
     ):
-        ctl(address, "put", "key", "value")
-        ctl(member.endpoint, "put", "key", "other")
+        real_ctl(address, "put", "key", "value")
+        real_ctl(member.endpoint, "put", "key", "other")
         wait_until(
-            lambda: "app/proxies/" in ctl(member.endpoint, "get", "--prefix", "app/p"), "the proxy is registered"
+            lambda: "app/proxies/" in real_ctl(member.endpoint, "get", "--prefix", "app/p"), "the proxy is registered"
         )
 
-        assert ctl(address, "get", "key") == "key\nvalue\n"
-        assert ctl(member.endpoint, "get", "app/key") == "app/key\nvalue\n"
-        assert f"proxies/{address}" in ctl(address, "get", "--prefix", "", "--keys-only")
-        assert ctl(address, "member", "list").split(", ")[4] == address
+        assert real_ctl(address, "get", "key") == "key\nvalue\n"
+        assert real_ctl(member.endpoint, "get", "app/key") == "app/key\nvalue\n"
+        assert f"proxies/{address}" in real_ctl(address, "get", "--prefix", "", "--keys-only")
+        assert real_ctl(address, "member", "list").split(", ")[4] == address
         assert get(f"{metrics}/health") == get(f"{metrics}/proxy/health") == '{"health":"true","reason":""}'
         assert "\netcd_server_has_leader 1\n" in get(f"{metrics}/metrics")
         assert "\netcd_grpc_proxy_cache_keys_total " in get(f"{metrics}/proxy/metrics")

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from tests.support.compat.proxies import run_command, running_proxy
-from tests.support.harness import clean_environment, free_port
+from tests.support.etcdctl import real_ctl
+from tests.support.harness import free_port
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=5)
@@ -43,32 +42,17 @@ def test_the_same_words(line: str, tmp_path: Path) -> None:
 def test_a_cluster_is_served_while_a_member_dies(tmp_path: Path) -> None:
     address = f"127.0.0.1:{free_port()}"
 
-    def ctl(*words: str) -> str:
-        return subprocess.run(
-            [
-                str(reference_binary("etcdctl")),
-                f"--endpoints={address}",
-                f"--command-timeout={PATIENCE_SECONDS}s",
-                *words,
-            ],
-            capture_output=True,
-            text=True,
-            env=clean_environment(),
-            timeout=PATIENCE_SECONDS,
-            check=True,
-        ).stdout
-
     with start_etcd_cluster(tmp_path, 3, binaries=[reference_binary("etcd")] * 3) as cluster:
         words = ["gateway", "start", f"--listen-addr={address}", f"--endpoints={cluster.endpoints}"]
         with running_proxy(ours_binary("etcd"), words, tmp_path / "gateway.log", ready="ready to proxy") as gateway:
-            assert ctl("put", "key", "before") == "OK\n"
+            assert real_ctl(address, "put", "key", "before") == "OK\n"
             # Not the leader: the gateway cannot help that a write which is under way is lost with it.
             leader = cluster.leader()
             next(each for each in cluster.members if each is not leader).kill()
             # Two rounds: each member has its turn, the dead one too.
             read = "get", "key", "--print-value-only"
-            assert [ctl(*read) for _ in range(6)] == ["before\n"] * 6
+            assert [real_ctl(address, *read) for _ in range(6)] == ["before\n"] * 6
             assert gateway.log().count("deactivated endpoint") == 1
-            assert ctl("put", "key", "after") == "OK\n"
+            assert real_ctl(address, "put", "key", "after") == "OK\n"
             for member in cluster.members:  # An orderly stop would wait for the dead one.
                 member.kill()

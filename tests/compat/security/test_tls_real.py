@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.certificates import Authority, Pair
+from tests.support.etcdctl import ctl
 from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
@@ -307,15 +308,13 @@ def test_http_and_https_at_once(tmp_path: Path, authority: Authority, server_pai
         binary = str(reference_binary("etcdctl"))
         environment = clean_environment({"ETCDCTL_API": "3"})
 
-        def ctl(endpoint: str, *arguments: str) -> str:
-            command = [binary, f"--endpoints={endpoint}", f"--cacert={authority.cert}", "--dial-timeout=3s", *arguments]
-            return subprocess.run(
-                command, capture_output=True, text=True, env=environment, timeout=PATIENCE_SECONDS
-            ).stdout
+        def output_of(endpoint: str, *arguments: str) -> str:
+            flags = f"--cacert={authority.cert}", "--dial-timeout=3s"
+            return ctl(endpoint, *flags, *arguments, program=[binary], environment=environment).stdout
 
-        assert ctl(f"http://127.0.0.1:{second_port}", "put", "k", "v") == "OK\n"
-        assert ctl(f"https://127.0.0.1:{etcd.port}", "get", "k", "--print-value-only") == "v\n"
-        assert ctl(f"http://127.0.0.1:{etcd.port}", "--command-timeout=2s", "get", "k") == ""
+        assert output_of(f"http://127.0.0.1:{second_port}", "put", "k", "v") == "OK\n"
+        assert output_of(f"https://127.0.0.1:{etcd.port}", "get", "k", "--print-value-only") == "v\n"
+        assert output_of(f"http://127.0.0.1:{etcd.port}", "--command-timeout=2s", "get", "k") == ""
         assert not is_served(second_port, authority=authority.cert)
 
 
@@ -327,8 +326,8 @@ def test_certificates_made_by_itself(tmp_path: Path, whose: str) -> None:
         assert sorted(path.name for path in folder.iterdir()) == ["cert.pem", "key.pem"]
         assert folder.joinpath("key.pem").stat().st_mode & 0o777 == 0o600
         assert is_served(etcd.port, authority=folder / "cert.pem", host="127.0.0.1")
-        for ctl in SERVERS:
-            binary = ours_binary("etcdctl") if ctl == "ours" else reference_binary("etcdctl")
+        for output_of in SERVERS:
+            binary = ours_binary("etcdctl") if output_of == "ours" else reference_binary("etcdctl")
             command = [str(binary), f"--endpoints=https://127.0.0.1:{etcd.port}", "--insecure-skip-tls-verify"]
             done = subprocess.run(
                 [*command, "--insecure-transport=false", "put", "a", "b"],

@@ -12,7 +12,8 @@ from typing import Final
 import pytest
 
 from etcdkit.admin.archive.folder import list_archives
-from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.etcdctl import ctl
+from tests.support.harness import EtcdProcess, free_port, start_etcd
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
@@ -30,17 +31,6 @@ def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
         for number in range(3):
             ctl(running.endpoint, "put", f"key-{number}", "value")
         yield running
-
-
-def ctl(endpoints: str, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [str(ours_binary("etcdctl")), f"--endpoints={endpoints}", *words],
-        capture_output=True,
-        text=True,
-        env=clean_environment(),
-        timeout=PATIENCE_SECONDS,
-        check=False,
-    )
 
 
 def metric(folder: Path, name: str) -> float:

@@ -12,22 +12,16 @@ from typing import Any, Final
 import pytest
 
 from tests.support.compat.directories import look, write
-from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.etcdctl import real_ctl
+from tests.support.harness import EtcdProcess, free_port, start_etcd
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=5)
 
 ROOT: Final = "--user=root:pw"
 V2: Final = "--enable-v2"
-
-
-def ctl(server: EtcdProcess, *words: str) -> str:
-    patience = f"--dial-timeout={PATIENCE_SECONDS}s", f"--command-timeout={PATIENCE_SECONDS}s"
-    command = [str(reference_binary("etcdctl")), f"--endpoints={server.endpoint}", *patience, *words]
-    return subprocess.run(command, capture_output=True, text=True, check=True, env=clean_environment()).stdout
 
 
 def put_v2(server: EtcdProcess, key: str) -> None:
@@ -41,17 +35,17 @@ def look_aside(server: EtcdProcess, user: str = "") -> dict[str, Any]:
     with urllib.request.urlopen(f"{server.client_url}/v2/keys/?recursive=true&sorted=true") as answer:
         v2 = json.loads(answer.read())["node"]
     return {
-        "users": ctl(server, *as_user, "user", "get", "ann"),
-        "role": ctl(server, *as_user, "role", "get", "reader"),
+        "users": real_ctl(server.endpoint, *as_user, "user", "get", "ann"),
+        "role": real_ctl(server.endpoint, *as_user, "role", "get", "reader"),
         "v2": v2,
     }
 
 
 def add_users(server: EtcdProcess) -> None:
     for words in ("user add root:pw", "user add ann:secret", "role add reader", "user grant-role root root"):
-        ctl(server, *words.split())
-    ctl(server, "role", "grant-permission", "reader", "read", "key/", "key0")
-    ctl(server, "user", "grant-role", "ann", "reader")
+        real_ctl(server.endpoint, *words.split())
+    real_ctl(server.endpoint, "role", "grant-permission", "reader", "read", "key/", "key0")
+    real_ctl(server.endpoint, "user", "grant-role", "ann", "reader")
 
 
 @pytest.mark.parametrize("flags", [(V2,), (V2, "--snapshot-count=50")], ids=["no snapshot", "snapshots"])
@@ -70,7 +64,7 @@ def test_there_and_back_again(flags: tuple[str, ...], end: str, tmp_path: Path) 
         put_v2(server, "new")
         seen = look(server)
         aside = look_aside(server)
-        ctl(server, "auth", "enable")
+        real_ctl(server.endpoint, "auth", "enable")
         if end == "killed":
             server.kill()
 
@@ -81,8 +75,8 @@ def test_there_and_back_again(flags: tuple[str, ...], end: str, tmp_path: Path) 
 
     with start(binary=reference_binary("etcd"), data_dir=target) as server:
         assert look_aside(server, ROOT) == aside
-        assert ctl(server, "--user=ann:secret", "get", "key/", "--prefix", "--keys-only")
-        ctl(server, ROOT, "auth", "disable")
+        assert real_ctl(server.endpoint, "--user=ann:secret", "get", "key/", "--prefix", "--keys-only")
+        real_ctl(server.endpoint, ROOT, "auth", "disable")
         assert look(server) == seen
         write(server, seed=3, count=50)
 

@@ -26,7 +26,7 @@ from etcdkit.admin.archive.timeline import format_time, read_records
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import Operation, delete_request, put_request
-from tests.compat.storage.test_backup_real import ctl
+from tests.support.etcdctl import ctl
 from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS

@@ -21,6 +21,7 @@ from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal import WalSnapshot, read_contents, valid_snapshot_entries
+from tests.support.etcdctl import real_ctl
 from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
@@ -39,32 +40,20 @@ def real() -> list[str]:
     return [str(reference_binary("etcdutl"))]
 
 
-def ctl(server: EtcdProcess, *arguments: str, stdin: str = "") -> str:
-    done = subprocess.run(
-        [str(reference_binary("etcdctl")), f"--endpoints={server.endpoint}", *arguments],
-        input=stdin,
-        capture_output=True,
-        text=True,
-        check=True,
-        env=clean_environment(),
-    )
-    return done.stdout
-
-
 def fill(server: EtcdProcess) -> str:
     """Write keys of several pages, deletes, a lease, a user; return the hash of the keys."""
     for start in range(0, KEYS, 100):
         puts = "".join(f"put key-{number:05} {'v' * (1 + number % 500)}\n" for number in range(start, start + 100))
-        ctl(server, "txn", stdin=f"\n{puts}\n\n")
-    ctl(server, "del", "key-00003", "key-00100")
-    lease = ctl(server, "lease", "grant", "100000").split()[1]
-    ctl(server, "put", "leased", "v", f"--lease={lease}")
-    ctl(server, "compaction", "12")
+        real_ctl(server.endpoint, "txn", stdin=f"\n{puts}\n\n")
+    real_ctl(server.endpoint, "del", "key-00003", "key-00100")
+    lease = real_ctl(server.endpoint, "lease", "grant", "100000").split()[1]
+    real_ctl(server.endpoint, "put", "leased", "v", f"--lease={lease}")
+    real_ctl(server.endpoint, "compaction", "12")
     return hash_of(server)
 
 
 def hash_of(server: EtcdProcess) -> str:
-    return ctl(server, "endpoint", "hashkv").split(", ")[1].strip()
+    return real_ctl(server.endpoint, "endpoint", "hashkv").split(", ")[1].strip()
 
 
 def save(folder: Path, *, binary: Path) -> tuple[Path, str]:
@@ -74,7 +63,7 @@ def save(folder: Path, *, binary: Path) -> tuple[Path, str]:
     source.mkdir()
     with start_etcd(source, binary=binary) as server:
         digest = fill(server)
-        ctl(server, "snapshot", "save", str(snapshot))
+        real_ctl(server.endpoint, "snapshot", "save", str(snapshot))
     return snapshot, digest
 
 
@@ -153,12 +142,12 @@ def test_one_member_serves_what_was_saved(saved_by: str, restored_by: str, serve
 
     with start() as server:
         assert hash_of(server) == digest
-        assert [row.split(", ")[2] for row in ctl(server, "member", "list").splitlines()] == ["m"]
-        lease = ctl(server, "lease", "list").split()[-1]
-        assert "attached keys([leased])" in ctl(server, "lease", "timetolive", lease, "--keys")
-        ctl(server, "put", "after", "restore")
+        assert [row.split(", ")[2] for row in real_ctl(server.endpoint, "member", "list").splitlines()] == ["m"]
+        lease = real_ctl(server.endpoint, "lease", "list").split()[-1]
+        assert "attached keys([leased])" in real_ctl(server.endpoint, "lease", "timetolive", lease, "--keys")
+        real_ctl(server.endpoint, "put", "after", "restore")
     with start() as server:
-        assert ctl(server, "get", "after", "--print-value-only") == "restore\n"
+        assert real_ctl(server.endpoint, "get", "after", "--print-value-only") == "restore\n"
 
 
 class Made(NamedTuple):

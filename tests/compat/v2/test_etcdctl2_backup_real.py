@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.compat.etcdctl.test_etcdctl_real import Line, Outcome, run
-from tests.compat.v2.test_etcdctl2_real import API_2, ctl, programs, start
+from tests.compat.v2.test_etcdctl2_real import API_2, programs, run_v2, start
 from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.machine import UNPACKED
 from tests.support.ours import ours_binary
@@ -29,7 +29,7 @@ def ask(program: str, server: EtcdProcess, text: str, api: Mapping[str, str] = A
 
 
 def backup(program: str, data_dir: Path, target: Path, *flags: str) -> Outcome:
-    outcome = ctl(program, Line(" ".join(["backup", f"--data-dir={data_dir}", f"--backup-dir={target}", *flags])))
+    outcome = run_v2(program, Line(" ".join(["backup", f"--data-dir={data_dir}", f"--backup-dir={target}", *flags])))
     return outcome._replace(err=outcome.err.replace(bytes(target), b"TARGET"))
 
 

@@ -191,7 +191,7 @@ def start(tmp_path: Path, *flags: str, ports: tuple[int, int] | None = None) -> 
     return server
 
 
-def ctl(program: str, line: Line, url: str | None = None) -> Outcome:
+def run_v2(program: str, line: Line, url: str | None = None) -> Outcome:
     text = f"{PATIENT} {f'--endpoints={url} ' if url else ''}{line.text}"
     outcome = run([program], line._replace(text=text, env=API_2), None)
     return Outcome(outcome.code, *map(level, outcome[1:]))
@@ -218,7 +218,7 @@ def level_page(page: bytes) -> bytes:
 
 @pytest.mark.parametrize("line", PAGES, ids=str)
 def test_words_and_flags_are_understood_alike(line: Line, programs: dict[str, str]) -> None:
-    assert ctl(programs["theirs"], line) == ctl(programs["ours"], line)
+    assert run_v2(programs["theirs"], line) == run_v2(programs["ours"], line)
 
 
 def play(program: str, folder: Path, ports: tuple[int, int]) -> list[tuple[str, object]]:
@@ -226,9 +226,9 @@ def play(program: str, folder: Path, ports: tuple[int, int]) -> list[tuple[str, 
     folder.mkdir()
     with start(folder, ports=ports) as server:
         url = server.client_url
-        seen: list[tuple[str, object]] = [(str(line), ctl(program, line, url)) for line in KEYS]
+        seen: list[tuple[str, object]] = [(str(line), run_v2(program, line, url)) for line in KEYS]
         seen += [(str(line), watch(program, line, url, count)) for line, count in WATCHES]
-        return seen + [(str(line), ctl(program, line, url)) for line in AUTH + MEMBERS]
+        return seen + [(str(line), run_v2(program, line, url)) for line in AUTH + MEMBERS]
 
 
 def watch(program: str, line: Line, url: str, count: int) -> tuple[list[bytes], int]:

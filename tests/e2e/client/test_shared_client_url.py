@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import json
-import subprocess
 import urllib.request
 from pathlib import Path
 
@@ -16,7 +15,8 @@ from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
-from tests.support.harness import clean_environment, free_port
+from tests.support.etcdctl import PATIENT_COMMAND, ctl
+from tests.support.harness import free_port
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
@@ -32,11 +32,6 @@ def start(tmp_path, *, has_own_urls):
     advertised = [{urls[0], url} if has_own_urls else {urls[0]} for url in urls]
     flags = [[f"--advertise-client-urls={','.join(each)}"] for each in advertised]
     return start_etcd_cluster(tmp_path, 3, ports=ports, binaries=[ours_binary("etcd")] * 3, own_flags=flags)
-
-
-def ctl(endpoints, *words):
-    command = [ours_binary("etcdctl"), f"--endpoints={endpoints}", f"--command-timeout={PATIENCE_SECONDS}s", *words]
-    return subprocess.run(command, env=clean_environment(), capture_output=True, text=True, check=False)
 
 
 def count_defragmentations(cluster):
@@ -68,9 +63,9 @@ def test_members_are_found_at_their_own_urls(tmp_path):
     with start(tmp_path, has_own_urls=True) as cluster:
         first, _, last = cluster.members
         wait_until(lambda: all(member["numbers"] for member in overview_of(first)["members"]))
-        assert ctl(first.endpoint, *ROLLING).returncode == 0
+        assert ctl(first.endpoint, PATIENT_COMMAND, *ROLLING).returncode == 0
         assert count_defragmentations(cluster) == [1, 1, 1]
-        tops = json.loads(ctl(first.endpoint, "top", "--cluster", "-w=json").stdout)
+        tops = json.loads(ctl(first.endpoint, PATIENT_COMMAND, "top", "--cluster", "-w=json").stdout)
         assert sorted(top["endpoint"] for top in tops) == sorted(member.client_url for member in cluster.members)
 
         last.kill()
@@ -85,16 +80,19 @@ def test_members_without_own_urls_are_found_only_among_the_endpoints(tmp_path):
     with start(tmp_path, has_own_urls=False) as cluster:
         shared, endpoints = cluster.members[0].endpoint, cluster.endpoints
         for words in (ROLLING, ("top", "--cluster")):
-            done = ctl(shared, *words)
+            done = ctl(shared, PATIENT_COMMAND, *words)
             assert done.returncode == 1 and done.stderr.count("answers there") == 2, done.stderr
             assert all(line.count("answers there") <= 1 for line in done.stderr.splitlines()), done.stderr
-        assert ctl(shared, "endpoint", "health", "--cluster").stderr.count("belongs to several members") == 1
+        assert (
+            ctl(shared, PATIENT_COMMAND, "endpoint", "health", "--cluster").stderr.count("belongs to several members")
+            == 1
+        )
         wait_until(lambda: verdict_of_etcdctl(shared) == "Health unknown: other members answer in place of m1 and m2")
 
         wait_until(lambda: verdict_of_etcdctl(endpoints) == "Healthy: tolerates 1 failure")
-        assert ctl(endpoints, *ROLLING).returncode == 0
+        assert ctl(endpoints, PATIENT_COMMAND, *ROLLING).returncode == 0
         cluster.members[2].stop()
-        assert ctl(endpoints, *ROLLING, "--command-timeout=2s").returncode == 1
+        assert ctl(endpoints, PATIENT_COMMAND, *ROLLING, "--command-timeout=2s").returncode == 1
         assert count_defragmentations(cluster) == [1, 1, 1]
 
 

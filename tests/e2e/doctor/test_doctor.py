@@ -30,6 +30,7 @@ from etcdkit.throwaway.ports import free_port
 from etcdkit.throwaway.target import Target
 from tests.e2e.diverged_store import replace_in_store
 from tests.support.certificates import Authority
+from tests.support.etcdctl import ctl
 from tests.support.faults.slow_disk import slow_disk
 from tests.support.harness import start_etcd
 from tests.support.machine import go_etcd
@@ -45,19 +46,18 @@ SPEED = "--skip=syncs,leader-changes"
 PATIENT = f"--command-timeout={PATIENCE_SECONDS}s"
 
 
-def ctl(served, *arguments):
+def ctl_at(served, *arguments):
     target = served if isinstance(served, Target) else served.target
-    flags = [f"--endpoints={','.join(target.endpoints)}"]
-    flags += [f"--user={target.user}:{target.password}"] if target.user else []
+    flags = [f"--user={target.user}:{target.password}"] if target.user else []
     flags += [f"--cacert={target.ca}"] if target.ca else []
-    return subprocess.run([ours_binary("etcdctl"), *flags, *arguments], capture_output=True, text=True, check=False)
+    return ctl(",".join(target.endpoints), *flags, *arguments, environment=os.environ)
 
 
 def report(served, checks, *flags, until=lambda found: True):
     """Wait until exactly these checks have findings; return the report, with its findings by check."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
-        done = ctl(served, "doctor", "-w", "json", *flags)
+        done = ctl_at(served, "doctor", "-w", "json", *flags)
         assert done.stdout, done.stderr
         found = json.loads(done.stdout)
         if {finding["check"] for finding in found["findings"]} == set(checks) and until(found):
@@ -120,9 +120,9 @@ def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(execut
         assert (found["voters"], found["may_fail"]) == (3, 1)
         assert client.put("other", "") == revision + 1  # it has written nothing
 
-        ctl(cluster, "compaction", str(revision + 1))
+        ctl_at(cluster, "compaction", str(revision + 1))
         damaged = cluster.members[1]
-        ctl(cluster, "defrag", "--cluster", "--command-timeout=200s")  # it commits the store
+        ctl_at(cluster, "defrag", "--cluster", "--command-timeout=200s")  # it commits the store
         damaged.kill()
         found = report(
             cluster,
@@ -155,9 +155,9 @@ def test_leader_changes_lag_and_a_lost_quorum():
     quick = ("--dial-timeout=0.5s", "--command-timeout=1s")
     with EtcdCluster() as cluster:
         assert "Clients need neither" in report(cluster, ["authentication"], SPEED)["authentication"]["text"]
-        listed = json.loads(ctl(cluster, "member", "list", "-w", "json").stdout)["members"]
+        listed = json.loads(ctl_at(cluster, "member", "list", "-w", "json").stdout)["members"]
         for member in listed * 3:
-            ctl(cluster, "move-leader", f"{member['ID']:x}")
+            ctl_at(cluster, "move-leader", f"{member['ID']:x}")
         report(cluster, ["leader-changes"], USUAL, "--skip=syncs")
 
         leader = cluster.leader()
@@ -195,9 +195,9 @@ def test_history_that_grows_and_the_commands_for_a_full_store():
         put_many(server.target, 10_100)
         found = report(server, ["history"], checks)
         assert found["history"]["command"].startswith("etcd --auto-compaction-retention=")
-        ctl(server, "compaction", PATIENT, "2")
+        ctl_at(server, "compaction", PATIENT, "2")
         report(server, ["history"], only("history"))
-        ctl(server, "compaction", PATIENT, "10000")
+        ctl_at(server, "compaction", PATIENT, "10000")
         report(server, [], only("history"))
 
         with pytest.raises(NoSpace):
@@ -205,7 +205,7 @@ def test_history_that_grows_and_the_commands_for_a_full_store():
                 client.put("large", b"x" * 100_000)
         found = report(server, ["alarms", "quota"], checks)
         assert found["alarms"]["severity"] == "critical"
-        ctl(server, "compaction", "--physical", PATIENT, str(client.get("large").mod_revision))
+        ctl_at(server, "compaction", "--physical", PATIENT, str(client.get("large").mod_revision))
         found = report(server, ["alarms", "quota", "space"], checks)
         mend(server, found["alarms"])
         report(server, [], checks)
@@ -313,7 +313,7 @@ def grpc_proxy(cluster, folder, *flags):
         try:
             target = Target([address])
             deadline = time.monotonic() + PATIENCE_SECONDS
-            while ctl(target, "get", "key").returncode:
+            while ctl_at(target, "get", "key").returncode:
                 assert time.monotonic() < deadline
             yield target
         finally:
@@ -323,14 +323,14 @@ def grpc_proxy(cluster, folder, *flags):
 def test_a_proxy_is_not_taken_for_a_member(tmp_path):
     with EtcdCluster() as cluster:
         with grpc_proxy(cluster, tmp_path, f"--advertise-client-url=127.0.0.1:{free_port()}") as proxy:
-            done = ctl(proxy, "doctor", PATIENT)
+            done = ctl_at(proxy, "doctor", PATIENT)
             assert (done.returncode, done.stdout) == (2, "")
             assert "is a gRPC proxy" in done.stderr
             both = Target([*proxy.endpoints, *cluster.endpoints])
             assert report(both, [], USUAL, SPEED, until=is_complete)["working_voters"] == 3
         # This one lists the real members, and gives each request to the next one.
         with grpc_proxy(cluster, tmp_path, "--advertise-client-url=") as proxy:
-            done = ctl(proxy, "doctor", only("members", "hashes"), PATIENT, f"--dial-timeout={PATIENCE_SECONDS}s")
+            done = ctl_at(proxy, "doctor", only("members", "hashes"), PATIENT, f"--dial-timeout={PATIENCE_SECONDS}s")
             assert done.returncode == 0, done.stdout
 
 
@@ -343,7 +343,7 @@ def test_a_load_balancer_in_front_of_hidden_members_is_no_lost_quorum(tmp_path):
         EtcdCluster(executable=str(path)) as cluster,
         grpc_proxy(cluster, tmp_path, "--advertise-client-url=") as proxy,
     ):
-        wait_until(lambda: "is a load balancer" in ctl(proxy, "doctor", checks, "--command-timeout=2s").stderr)
+        wait_until(lambda: "is a load balancer" in ctl_at(proxy, "doctor", checks, "--command-timeout=2s").stderr)
         both = Target([*cluster.endpoints, *proxy.endpoints])
         assert report(both, [], checks, until=is_complete)["working_voters"] == 3
 
@@ -371,7 +371,7 @@ def test_members_that_cannot_be_reached_from_here_are_no_lost_quorum(tmp_path):
 def test_a_learner_is_not_taken_for_a_dead_cluster(tmp_path, executable):
     port = free_port()
     with EtcdServer(executable=executable) as server:
-        done = ctl(server, "member", "add", "new", "--learner", f"--peer-urls=http://127.0.0.1:{port}", PATIENT)
+        done = ctl_at(server, "member", "add", "new", "--learner", f"--peer-urls=http://127.0.0.1:{port}", PATIENT)
         members = done.stdout.split('ETCD_INITIAL_CLUSTER="')[1].split('"')[0]
         with start_etcd(
             tmp_path,
@@ -387,7 +387,7 @@ def test_a_learner_is_not_taken_for_a_dead_cluster(tmp_path, executable):
             assert found["quorum"]["command"] == found["learners"]["command"]
             assert " member promote " in found["learners"]["command"]
             deadline = time.monotonic() + PATIENCE_SECONDS
-            while (done := ctl(Target([learner.client_url]), "doctor", "--command-timeout=2s")).stdout:
+            while (done := ctl_at(Target([learner.client_url]), "doctor", "--command-timeout=2s")).stdout:
                 assert time.monotonic() < deadline, done.stdout
     assert (done.returncode, done.stdout) == (2, "")
     assert "is a learner" in done.stderr
@@ -395,18 +395,18 @@ def test_a_learner_is_not_taken_for_a_dead_cluster(tmp_path, executable):
 
 def test_a_member_that_never_started_and_flags_that_are_wrong():
     with EtcdServer() as server:
-        done = ctl(server, "member", "add", "never", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
+        done = ctl_at(server, "member", "add", "never", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
         assert done.returncode == 0, done.stderr
         its_id = done.stdout.split()[1]
         found = report(server, ["members"], only("members"))
-        assert ctl(server, "doctor", only("members"), "--command-timeout=200s").stdout.splitlines()[:3] == [
+        assert ctl_at(server, "doctor", only("members"), "--command-timeout=200s").stdout.splitlines()[:3] == [
             "1 of 1 voters work; 0 more may fail.",
             f"warning (members): Member {its_id} was added, but has never started.",
             f"    etcdctl --endpoints={server.endpoint} member remove {its_id}  # unless you start it",
         ]
         mend(server, found["members"])
         report(server, [], only("members"))
-        assert "there is no check 'nope'" in ctl(server, "doctor", "--skip=nope").stderr
+        assert "there is no check 'nope'" in ctl_at(server, "doctor", "--skip=nope").stderr
 
 
 @pytest.mark.full(cases=["3.6.17"])

@@ -11,7 +11,7 @@ from etcdkit.admin.doctor import diagnosis
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.throwaway.target import Target
 from tests.e2e.client.test_shared_client_url import verdict_of_etcdctl
-from tests.e2e.doctor.test_doctor import PATIENT, SPEED, ctl, executable, grpc_proxy, only, put_many, report  # noqa: F401
+from tests.e2e.doctor.test_doctor import PATIENT, SPEED, ctl_at, executable, grpc_proxy, only, put_many, report  # noqa: F401
 from tests.e2e.doctor.test_doctor_advice import connect, examine, restart
 from tests.soak.health import watching_health
 from tests.support.harness import free_port
@@ -48,7 +48,7 @@ def test_a_load_balancer_and_several_client_urls_under_load(tmp_path):
         with grpc_proxy(cluster, tmp_path, "--advertise-client-url=") as proxy, ThreadPoolExecutor() as pool:
             load = pool.submit(put_many, cluster.target, 1000)
             for endpoints in ([first.endpoint], proxy.endpoints, [*proxy.endpoints, third.endpoint, alias(third)]):
-                done = ctl(Target(endpoints), "doctor", ABOUT_MEMBERS, PATIENT, PATIENT_DIAL)
+                done = ctl_at(Target(endpoints), "doctor", ABOUT_MEMBERS, PATIENT, PATIENT_DIAL)
                 assert done.stdout == "3 of 3 voters work; 1 more may fail.\nNo problem found.\n", done.stderr
             load.result()
 
@@ -57,7 +57,7 @@ def test_an_advertised_zero_address_hides_no_dead_member():
     with EtcdCluster() as cluster:
         first, _, last = cluster.members
         zero = f"http://0.0.0.0:{first.endpoint.partition(':')[2]}"  # On Linux it leads to loopback.
-        last_id = ctl(Target([last.endpoint]), "endpoint", "status", PATIENT).stdout.split(", ")[1]
+        last_id = ctl_at(Target([last.endpoint]), "endpoint", "status", PATIENT).stdout.split(", ")[1]
         assert "leads each client to its own machine" not in last.log
         restart(last, [f"--advertise-client-urls={zero}"])
         wait_until(lambda: "leads each client to its own machine" in last.log, lambda: last.log)
@@ -67,15 +67,17 @@ def test_an_advertised_zero_address_hides_no_dead_member():
         found = report(at_first, ["members"], only("members"), PATIENT, **one_finding)
         assert "--endpoints=ALL_MEMBERS" in found["members"]["command"]
 
-        assert ctl(cluster, "endpoint", "health", "--cluster", PATIENT).returncode == 0  # by its own address
+        assert ctl_at(cluster, "endpoint", "health", "--cluster", PATIENT).returncode == 0  # by its own address
         for command in ("endpoint health", "endpoint status", "endpoint hashkv", "defrag"):
-            done = ctl(at_first, *command.split(), "--cluster", PATIENT)
+            done = ctl_at(at_first, *command.split(), "--cluster", PATIENT)
             assert done.returncode == 1 and "answered in place of member" in done.stderr, command
 
         last.kill()
 
         absence = f"answered in place of member {last_id}"
-        wait_until(lambda: absence in (it := ctl(cluster, "endpoint", "health", "--cluster")).stderr and it.returncode)
+        wait_until(
+            lambda: absence in (it := ctl_at(cluster, "endpoint", "health", "--cluster")).stderr and it.returncode
+        )
         two_work = {"until": lambda found: found["working_voters"] == 2}
         found = report(cluster, ["members", "not-checked"], only("members"), "--command-timeout=2s", **two_work)
         assert found["members"]["command"] == f"systemctl restart etcd  # on {last.name}"
@@ -83,7 +85,7 @@ def test_an_advertised_zero_address_hides_no_dead_member():
 
 def test_the_summary_for_a_lone_member_on_loopback():
     with EtcdServer() as server:
-        done = ctl(server, "doctor", SPEED, PATIENT, PATIENT_DIAL)
+        done = ctl_at(server, "doctor", SPEED, PATIENT, PATIENT_DIAL)
         assert done.returncode == 1
         assert done.stdout.splitlines()[1] == (
             "If this single member listens only on loopback, these warnings are for production: quorum, authentication."

@@ -23,7 +23,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.throwaway.member import describe
 from tests.e2e.diverged_store import replace_in_store
-from tests.e2e.doctor.test_doctor import PATIENT, ctl
+from tests.e2e.doctor.test_doctor import PATIENT, ctl_at
 from tests.support.certificates import Authority
 from tests.support.faults.slow_disk import slow_disk
 from tests.support.ours import ours_binary
@@ -110,7 +110,7 @@ def test_the_disk_the_history_the_quota_and_the_users_of_one_member(tmp_path, mo
 
         command = find(client, "authentication")
         paste(command, typed="secret\nsecret\n")
-        assert not ctl(server, "get", "key", PATIENT).returncode, "pasted as it is, it must lock no client out"
+        assert not ctl_at(server, "get", "key", PATIENT).returncode, "pasted as it is, it must lock no client out"
         paste(command.rpartition("then: ")[2])
         with connect(server, user="root", password="secret") as root:
             check_is_mended(root, "authentication")
@@ -199,7 +199,7 @@ def test_a_lost_majority_then_too_few_members_then_their_versions_and_timing(tmp
         check_is_mended(client, "versions")
 
         for member in client.cluster.members() * 3:
-            ctl(cluster, "move-leader", f"{member.id:x}", PATIENT)
+            ctl_at(cluster, "move-leader", f"{member.id:x}", PATIENT)
         flags = flags_in(find(client, "leader-changes"))
         for member in cluster.members:
             member.kill()

@@ -25,7 +25,7 @@ from etcdkit.throwaway.ports import free_port
 from tests.e2e.client.test_shared_client_url import overview_of_etcdctl
 from tests.e2e.clusters.test_equal_member_ids import try_both_roles
 from tests.e2e.diverged_store import replace_in_store
-from tests.e2e.doctor.test_doctor import PATIENT, ctl, only
+from tests.e2e.doctor.test_doctor import PATIENT, ctl_at, only
 from tests.e2e.doctor.test_doctor_advice import add_flags, flags_in, paste, restart, restore_member
 from tests.support.certificates import Authority
 from tests.support.faults.slow_disk import changing_disk, set_sync_ms
@@ -296,7 +296,7 @@ def each_member_was_restored_alone(operator):
     advice = operator.ask("Split brain: ")
     assert "answer as one member" in operator.findings[0].text
     assert not any("--auto-join" in each.command for each in operator.findings)
-    done = ctl(operator.cluster, "doctor", only("agreement"), PATIENT)
+    done = ctl_at(operator.cluster, "doctor", only("agreement"), PATIENT)
     assert done.returncode == 2 and "voters work" not in done.stdout
     endpoints = ",".join(operator.cluster.endpoints)
     wait_until(lambda: overview_of_etcdctl(endpoints)["verdict"]["text"].startswith("Split brain: "))

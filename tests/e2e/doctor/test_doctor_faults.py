@@ -20,7 +20,7 @@ from etcdkit import admin
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
 from etcdkit.throwaway.member import describe
-from tests.e2e.doctor.test_doctor import PATIENT, ctl, mend, only, report
+from tests.e2e.doctor.test_doctor import PATIENT, ctl_at, mend, only, report
 from tests.support.faults.slow_disk import hanging_disk
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
@@ -78,7 +78,7 @@ def examine(cluster, asked, harmed, *flags):
     deadline = time.monotonic() + PATIENCE_SECONDS
     while not is_harmed(cluster, harmed):
         assert time.monotonic() < deadline
-    done = ctl(at(cluster, asked), "doctor", "-w", "json", USUAL, *QUICK, *flags)
+    done = ctl_at(at(cluster, asked), "doctor", "-w", "json", USUAL, *QUICK, *flags)
     assert done.returncode in (1, 2) and "secret" not in done.stdout, done.stdout
     findings = json.loads(done.stdout)["findings"]
     assert findings and not any(re.search("member remove|rm ", each["command"]) for each in findings), findings
@@ -118,7 +118,7 @@ def test_a_member_that_is_down(cluster, fault):
     if fault == "kill":
         assert {each["check"] for each in examine(cluster, leader, member, only("hashes"))} == {"not-checked"}
         for command in ("endpoint status", "endpoint hashkv", "endpoint health", "top", "defrag"):
-            done = ctl(at(cluster, leader), *command.split(), "--cluster", "--command-timeout=2s")
+            done = ctl_at(at(cluster, leader), *command.split(), "--cluster", "--command-timeout=2s")
             assert done.returncode == 1 and leader.endpoint in done.stdout + done.stderr, done.stderr
             assert re.search(f"Failed .*{member.endpoint}|{member.endpoint} is unhealthy", done.stderr), done.stderr
     follow_advice(cluster, findings)
@@ -132,7 +132,7 @@ def test_a_member_that_is_cut_off_takes_no_login_but_is_not_dead(cluster):
         examine(cluster, leader, member)
         found = report(at(cluster, member), ["quorum"], USUAL, *QUICK, until=lambda found: "no leader" in str(found))
         assert found["quorum"]["severity"] == "critical" and "other members" in found["quorum"]["command"]
-        assert ctl(at(cluster, member), "doctor", only("versions"), *QUICK).returncode == 2, "whatever is skipped"
+        assert ctl_at(at(cluster, member), "doctor", only("versions"), *QUICK).returncode == 2, "whatever is skipped"
     finally:
         member.heal()
     check_is_sound(cluster)
@@ -159,7 +159,7 @@ def test_a_member_that_was_restored_alone_counts_for_nothing(cluster, tmp_path, 
     leader, (member, _) = followers(cluster)
     with at(cluster, leader).rpc_client(command_timeout=PATIENCE_SECONDS) as client:
         client.kv.put(b"second", b"old")
-        assert ctl(at(cluster, leader), "snapshot", "save", str(tmp_path / "old.db")).returncode == 0
+        assert ctl_at(at(cluster, leader), "snapshot", "save", str(tmp_path / "old.db")).returncode == 0
         client.kv.put(b"second", KEYS[b"second"])
     member.kill()
     member._data_directory.rename(tmp_path / "aside")
@@ -170,7 +170,7 @@ def test_a_member_that_was_restored_alone_counts_for_nothing(cluster, tmp_path, 
     assert read_keys(at(cluster, member), PATIENCE_SECONDS)[b"second"] == b"old"
     found = report(at(cluster, leader), ["agreement", "quorum"], USUAL)
     assert found["agreement"]["severity"] == "critical" and found["working_voters"] == 2
-    assert "different clusters" in ctl(cluster, "doctor", PATIENT).stderr
+    assert "different clusters" in ctl_at(cluster, "doctor", PATIENT).stderr
     monkeypatch.chdir(tmp_path)
     assert "~ second" in mend(cluster, found["agreement"])
 
@@ -197,7 +197,7 @@ def test_a_member_whose_disk_was_wiped(cluster):
     member.launch(describe(cluster.members), state="existing")
     found = report(at(cluster, leader), ["learners"], only("learners"), *QUICK)
     report(at(cluster, leader), [], only("versions"))  # The learner serves no login, but takes a voter's token.
-    assert member.endpoint in ctl(at(cluster, leader), "endpoint", "status", "--cluster", PATIENT).stdout
+    assert member.endpoint in ctl_at(at(cluster, leader), "endpoint", "status", "--cluster", PATIENT).stdout
     deadline = time.monotonic() + PATIENCE_SECONDS
     while mend(cluster, found["learners"], check=False) is None:  # The leader wants it even closer than doctor.
         assert time.monotonic() < deadline

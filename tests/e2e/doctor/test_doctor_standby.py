@@ -13,7 +13,7 @@ import pytest
 from etcdkit.testing import EtcdServer
 from etcdkit.throwaway.ports import free_port
 from etcdkit.throwaway.target import Target
-from tests.e2e.doctor.test_doctor import PATIENT, ctl, is_complete, mend, only, report
+from tests.e2e.doctor.test_doctor import PATIENT, ctl_at, is_complete, mend, only, report
 from tests.support.harness import start_etcd
 from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
@@ -55,20 +55,20 @@ class Sites:
 
     def add_standby(self, *flags):
         command = ["member", "add", "standby", f"--peer-urls={self.peers['standby']}", *flags, PATIENT]
-        wait_until(lambda: ctl(self.target, *command).returncode == 0, "the addition")
+        wait_until(lambda: ctl_at(self.target, *command).returncode == 0, "the addition")
         self.start_standby()
 
     def start_standby(self):
         shutil.rmtree(self.folder / "standby.etcd", ignore_errors=True)
         self.start("standby", "a1", "standby")
-        wait_until(lambda: self.urls["standby"] in ctl(self.target, "member", "list").stdout, "the standby's start")
+        wait_until(lambda: self.urls["standby"] in ctl_at(self.target, "member", "list").stdout, "the standby's start")
 
     def move_standby(self, url):
         command = ["member", "update", self.find_standby_id(), f"--peer-urls={url}", PATIENT]
-        assert ctl(self.target, *command).returncode == 0
+        assert ctl_at(self.target, *command).returncode == 0
 
     def find_standby_id(self):
-        return re.findall(r"(\w+), started, standby", ctl(self.target, "member", "list", PATIENT).stdout)[0]
+        return re.findall(r"(\w+), started, standby", ctl_at(self.target, "member", "list", PATIENT).stdout)[0]
 
     def cut_link(self):
         """Each side dials the other. So the voter gets a wrong URL, and listens at another port."""
@@ -102,17 +102,17 @@ def wait_for_no_lag(target):
 @pytest.mark.parametrize("sites", ["ours", "3.7.4"], indirect=True)
 def test_commands_for_the_cluster_work_beside_a_standby_with_a_password(sites):
     for command in ("user add root:secret", "user grant-role root root", "auth enable"):
-        assert ctl(sites.target, *command.split(), PATIENT).returncode == 0
+        assert ctl_at(sites.target, *command.split(), PATIENT).returncode == 0
     root, standby = replace(sites.target, user="root", password="secret"), sites.urls["standby"]
     wait_for_no_lag(root)
     both = replace(root, endpoints=tuple(sites.urls.values()))
-    assert "Lag of the standby, in entries: 0." in ctl(both, "doctor", STANDBY, "--command-timeout=1h").stdout
+    assert "Lag of the standby, in entries: 0." in ctl_at(both, "doctor", STANDBY, "--command-timeout=1h").stdout
 
-    done = ctl(root, "endpoint", "health", "--cluster", "-w", "json", PATIENT)
+    done = ctl_at(root, "endpoint", "health", "--cluster", "-w", "json", PATIENT)
     health = {each["endpoint"]: each["health"] for each in json.loads(done.stdout)}
     assert (done.returncode, health) == (0, dict.fromkeys(sites.urls.values(), True))
     for command in (["endpoint", "hashkv"], ["defrag"]):
-        done = ctl(root, *command, "--cluster", PATIENT)
+        done = ctl_at(root, *command, "--cluster", PATIENT)
         assert done.returncode == 0 and sites.urls["a1"] in done.stdout
         assert f"Skipped etcd member[{standby}]" in done.stderr
 
@@ -121,10 +121,10 @@ def test_a_standby_that_gets_no_entries_is_found_until_it_follows_again(sites):
     wait_for_no_lag(sites.target)
     sites.cut_link()
     for number in range(3):
-        assert ctl(sites.target, "put", f"key{number}", "value", PATIENT).returncode == 0
+        assert ctl_at(sites.target, "put", f"key{number}", "value", PATIENT).returncode == 0
     found = report(sites.target, ["standby"], STANDBY, "--command-timeout=1s")
     assert "does not follow" in found["standby"]["text"] and found["standby_lag"] >= 3
-    done = ctl(sites.target, "endpoint", "health", "--cluster", "--command-timeout=1s")
+    done = ctl_at(sites.target, "endpoint", "health", "--cluster", "--command-timeout=1s")
     assert done.returncode == 1 and f"{sites.urls['standby']} is unhealthy" in done.stderr
 
     sites.move_standby(sites.peers["standby"])
@@ -150,7 +150,7 @@ def test_a_restore_of_the_first_site_fails_the_doctor_until_the_standby_is_added
 
 def test_a_standby_that_votes_fails_the_doctor_and_the_advice_makes_it_a_learner(sites):
     standby_id = sites.find_standby_id()
-    wait_until(lambda: ctl(sites.target, "member", "promote", standby_id).returncode == 0, "the promotion")
+    wait_until(lambda: ctl_at(sites.target, "member", "promote", standby_id).returncode == 0, "the promotion")
     found = report(sites.target, ["standby"], STANDBY)
     assert "is a voter" in found["standby"]["text"] and found["standby_lag"] is None
 
@@ -169,7 +169,7 @@ def test_the_advice_after_a_lost_disk_keeps_the_standby_a_learner(sites):
     member.wait_logged("To replace this member")
     member.stop()
     for command in re.findall(r"`etcdctl (member [^`]*)`", member.log_tail())[-2:]:
-        assert ctl(sites.target, *shlex.split(command), PATIENT).returncode == 0
+        assert ctl_at(sites.target, *shlex.split(command), PATIENT).returncode == 0
     sites.start_standby()
     wait_for_no_lag(sites.target)
 
@@ -177,7 +177,7 @@ def test_the_advice_after_a_lost_disk_keeps_the_standby_a_learner(sites):
 def test_a_single_voter_is_not_told_to_promote_its_standby(tmp_path):
     port = free_port()
     with EtcdServer() as server:
-        done = ctl(server, "member", "add", "standby", "--learner", f"--peer-urls=http://127.0.0.1:{port}", PATIENT)
+        done = ctl_at(server, "member", "add", "standby", "--learner", f"--peer-urls=http://127.0.0.1:{port}", PATIENT)
         with start_etcd(
             tmp_path,
             binary=ours_binary("etcd"),

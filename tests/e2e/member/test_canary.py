@@ -25,7 +25,7 @@ import pytest
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from tests.support.compat.auth_operations import Player, Seen, Step
-from tests.support.harness import clean_environment
+from tests.support.etcdctl import ctl
 from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
@@ -147,16 +147,7 @@ class Household:
         return answer
 
     def ctl(self, *arguments: str, given: str = "", endpoints: str = "") -> subprocess.CompletedProcess[str]:
-        command = [str(ours_binary("etcdctl")), f"--endpoints={endpoints or self.cluster.endpoints}", *arguments]
-        return subprocess.run(
-            command,
-            input=given,
-            capture_output=True,
-            text=True,
-            env=clean_environment(),
-            timeout=PATIENCE_SECONDS,
-            check=False,
-        )
+        return ctl(endpoints or self.cluster.endpoints, *arguments, stdin=given)
 
     # -- who lives there
 

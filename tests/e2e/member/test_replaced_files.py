@@ -1,7 +1,6 @@
 """An upgrade changes the link to a running member's environment, or an installer replaces the files in it."""
 
 import shutil
-import subprocess
 import sysconfig
 import venv
 from urllib.error import HTTPError
@@ -11,8 +10,8 @@ import pytest
 import etcdkit
 from etcdkit.base.version import RELEASE
 from tests.released.stored_data import DIRECT
-from tests.support.harness import clean_environment, start_etcd
-from tests.support.ours import ours_binary
+from tests.support.etcdctl import PATIENT_COMMAND, PATIENT_DIAL, ctl
+from tests.support.harness import start_etcd
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.slow(order=4)
@@ -54,14 +53,11 @@ def wait_for_log(member, text):
     wait_until(lambda: text in member.log_path.read_text(), text, needs=member.process)
 
 
-def ctl(member, *words):
-    timeouts = (f"--{kind}-timeout={PATIENCE_SECONDS}s" for kind in ("dial", "command"))
-    command = [ours_binary("etcdctl"), f"--endpoints={member.endpoint}", *timeouts, *words]
-    return subprocess.run(command, env=clean_environment(), capture_output=True, text=True, check=False)
-
-
 def run_jobs(member):
-    return [ctl(member, "defrag"), ctl(member, "snapshot", "save", member.log_path.with_name("saved.db"))]
+    return [
+        ctl(member.endpoint, PATIENT_DIAL, PATIENT_COMMAND, "defrag"),
+        ctl(member.endpoint, PATIENT_DIAL, PATIENT_COMMAND, "snapshot", "save", member.log_path.with_name("saved.db")),
+    ]
 
 
 def get(member, path):
@@ -87,23 +83,23 @@ def test_another_release_stops_only_the_jobs_until_the_own_one_returns(member, s
     for job in run_jobs(member):
         assert job.returncode and ADVICE in job.stderr
     assert not (tmp_path / "has-run").exists()
-    assert ctl(member, "put", "key", "value").stdout == "OK\n"
+    assert ctl(member.endpoint, PATIENT_DIAL, PATIENT_COMMAND, "put", "key", "value").stdout == "OK\n"
     assert all(get(member, path) for path in ("/health", "/readyz", "/livez"))
     with pytest.raises(HTTPError) as refused:
         get(member, "/dashboard/")
     with refused.value as response:
         assert ADVICE in response.read().decode()
     wait_for_log(member, "cannot send snapshots or defragment")
-    assert ADVICE in ctl(member, "doctor").stdout
+    assert ADVICE in ctl(member.endpoint, PATIENT_DIAL, PATIENT_COMMAND, "doctor").stdout
 
     install(site, origin="second")
 
     assert [job.returncode for job in run_jobs(member)] == [0, 0]
     wait_for_log(member, "are installed again")
-    assert ADVICE not in ctl(member, "doctor").stdout
+    assert ADVICE not in ctl(member.endpoint, PATIENT_DIAL, PATIENT_COMMAND, "doctor").stdout
 
 
 def test_another_build_that_arrives_while_a_child_starts_runs_no_job(member, site):
     (site / "installer.pth").write_text(f"import pathlib; pathlib.Path('{site / RECORD}').write_text('etcdkit/other')")
 
-    assert ADVICE in ctl(member, "defrag").stderr
+    assert ADVICE in ctl(member.endpoint, PATIENT_DIAL, PATIENT_COMMAND, "defrag").stderr

@@ -74,7 +74,9 @@ class Outcome(NamedTuple):
     err: str = ""
 
 
-def ctl(url: str, *words: str, stdin: str = "", sync: bool = False, environment: Mapping[str, str] = {}) -> Outcome:
+def etcdctl2(
+    url: str, *words: str, stdin: str = "", sync: bool = False, environment: Mapping[str, str] = {}
+) -> Outcome:
     """Run one command line against the member at `url`, without asking for the cluster's members before."""
     streams = sys.stdin, sys.stdout, sys.stderr
     out, err = io.BytesIO(), io.BytesIO()

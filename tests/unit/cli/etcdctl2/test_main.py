@@ -9,7 +9,7 @@ import pytest
 from etcdkit.base.version import VERSION
 from tests.support.harness import clean_environment
 from tests.support.ours import ours_binary
-from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, ctl, member_with
+from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
 
 NOBODY = "http://127.0.0.1:1"
 
@@ -33,7 +33,7 @@ def test_a_command_of_api_2_is_explained_to_users_of_api_3() -> None:
 
 @pytest.mark.parametrize("line", ["", "help", "-h", "h", "--help get x"])
 def test_help_lists_the_commands(line: str) -> None:
-    outcome = ctl(NOBODY, *line.split())
+    outcome = etcdctl2(NOBODY, *line.split())
     assert (outcome.code, outcome.err) == (0, "")
     assert "\n   exec-watch      " in outcome.out and "\n   help, h         " in outcome.out
 
@@ -41,7 +41,7 @@ def test_help_lists_the_commands(line: str) -> None:
 @pytest.mark.parametrize("line", ["nosuch", "se x", "help nosuch", "member nosuch", "member help nosuch"])
 def test_unknown_names_are_no_topics(line: str) -> None:
     name = "se" if line == "se x" else "nosuch"
-    assert ctl(NOBODY, *line.split()) == Outcome(3, "", f"No help topic for '{name}'\n")
+    assert etcdctl2(NOBODY, *line.split()) == Outcome(3, "", f"No help topic for '{name}'\n")
 
 
 @pytest.mark.parametrize(
@@ -54,7 +54,7 @@ def test_unknown_names_are_no_topics(line: str) -> None:
     ],
 )
 def test_wrong_flags_are_named_twice_with_the_help_between(line: str, head: str) -> None:
-    outcome = ctl(NOBODY, *line.split())
+    outcome = etcdctl2(NOBODY, *line.split())
     assert outcome.code == 1
     assert outcome.out.startswith(head)
     assert outcome.err.strip() in head
@@ -63,5 +63,5 @@ def test_wrong_flags_are_named_twice_with_the_help_between(line: str, head: str)
 def test_failures_of_groups_have_no_prefix() -> None:
     missing = answer(b"404 page not found\n", 404)
     with member_with(missing, missing) as member:
-        assert ctl(member.url, "user", "list") == Outcome(1, "", "invalid character 'p' after top-level value\n")
-        assert ctl(member.url, "get", "x").err.startswith("Error:  client: response is invalid json.")
+        assert etcdctl2(member.url, "user", "list") == Outcome(1, "", "invalid character 'p' after top-level value\n")
+        assert etcdctl2(member.url, "get", "x").err.startswith("Error:  client: response is invalid json.")

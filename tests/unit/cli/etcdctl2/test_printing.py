@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, ctl, member_with
+from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
 
 OLD = {"key": "/x", "value": "<old>", "createdIndex": 2, "modifiedIndex": 3}
 NEW = {**OLD, "value": "new", "modifiedIndex": 4, "expiration": "2030-01-01T00:00:00Z", "ttl": 9}
@@ -31,9 +31,9 @@ JSON_NEW = (
 )
 def test_a_written_key(form: str, outcome: Outcome) -> None:
     with member_with(answer({"action": "set", "node": NEW, "prevNode": OLD}, X_Etcd_Index="7")) as member:
-        assert ctl(member.url, "-o", form, "set", "x", "new") == outcome
+        assert etcdctl2(member.url, "-o", form, "set", "x", "new") == outcome
 
 
 def test_a_removed_key_shows_what_it_was() -> None:
     with member_with(answer({"action": "delete", "node": NEW, "prevNode": OLD})) as member:
-        assert ctl(member.url, "rm", "x").out == "PrevNode.Value: <old>\n"
+        assert etcdctl2(member.url, "rm", "x").out == "PrevNode.Value: <old>\n"

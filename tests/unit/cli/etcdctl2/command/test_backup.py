@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from tests.unit.cli.etcdctl2.fake_member import Outcome, ctl
+from tests.unit.cli.etcdctl2.fake_member import Outcome, etcdctl2
 from tests.unit.cli.etcdctl2.member_files import write_member
 
 
 def backup(*flags: str) -> Outcome:
-    outcome = ctl("http://127.0.0.1:1", "backup", *flags)
+    outcome = etcdctl2("http://127.0.0.1:1", "backup", *flags)
     return outcome._replace(err=re.sub(r"(?m)^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{6} I \| ", "", outcome.err))
 
 

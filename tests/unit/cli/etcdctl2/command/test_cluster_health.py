@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.support.harness import free_port
-from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, ctl, member_with
+from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
 
 
 def listed(*members: tuple[str, list[str]]) -> bytes:
@@ -16,7 +16,7 @@ def test_the_first_url_that_answers_decides() -> None:
         with member_with(
             listed(("a", [dead, health.url]), ("b", [health.url]), ("c", [health.url]), ("d", []))
         ) as first:
-            outcome = ctl(first.url, "cluster-health")
+            outcome = etcdctl2(first.url, "cluster-health")
     refused = f'Get "{dead}/health": dial tcp {dead[7:]}: connect: connection refused'
     assert outcome == Outcome(
         5,
@@ -33,8 +33,8 @@ def test_the_first_url_that_answers_decides() -> None:
 
 def test_the_exit_code_says_whether_all_are_healthy() -> None:
     with member_with(answer({"health": "true"})) as health, member_with(listed(("a", [health.url]))) as first:
-        assert ctl(first.url, "cluster-health").code == 0
+        assert etcdctl2(first.url, "cluster-health").code == 0
     with member_with(listed(("a", []))) as first:
-        assert ctl(first.url, "cluster-health").out.endswith("cluster is unavailable\n")
-    nobody = ctl("http://127.0.0.1:1", "cluster-health")
+        assert etcdctl2(first.url, "cluster-health").out.endswith("cluster is unavailable\n")
+    nobody = etcdctl2("http://127.0.0.1:1", "cluster-health")
     assert (nobody.code, nobody.out) == (4, "cluster may be unhealthy: failed to list members\n")

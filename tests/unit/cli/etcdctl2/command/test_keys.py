@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, ctl, member_with
+from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
 
 FILE = answer({"action": "set", "node": {"key": "/x", "value": "v"}})
 CHILD = {"key": "/d/e", "dir": True, "nodes": [{"key": "/d/e/f", "value": "v"}]}
@@ -30,20 +30,20 @@ DIRECTORY = answer({"action": "get", "node": {"key": "/d", "dir": True, "nodes":
 )
 def test_requests(line: str, request_line: str) -> None:
     with member_with(FILE) as member:
-        assert ctl(member.url, *line.split()).code == 0
+        assert etcdctl2(member.url, *line.split()).code == 0
     assert member.requests == [request_line]
 
 
 def test_directories_are_listed_but_not_got() -> None:
     with member_with(DIRECTORY, DIRECTORY, DIRECTORY) as member:
-        assert ctl(member.url, "ls", "-r", "d").out == "/d/e\n/d/e/f\n"
-        assert ctl(member.url, "ls", "-p", "d").out == "/d/e/\n/d/e/f\n"
-        assert ctl(member.url, "get", "d") == Outcome(1, "", "/d: is a directory\n")
+        assert etcdctl2(member.url, "ls", "-r", "d").out == "/d/e\n/d/e/f\n"
+        assert etcdctl2(member.url, "ls", "-p", "d").out == "/d/e/\n/d/e/f\n"
+        assert etcdctl2(member.url, "get", "d") == Outcome(1, "", "/d: is a directory\n")
 
 
 def test_a_missing_value_is_read_from_standard_input() -> None:
     with member_with(FILE) as member:
-        assert ctl(member.url, "set", "x", stdin="a b\n").code == 0
-        assert ctl(member.url, "set", "x") == Outcome(1, "", "Error:  value required\n")
-        assert ctl(member.url, "set") == Outcome(1, "", "Error:  key required\n")
+        assert etcdctl2(member.url, "set", "x", stdin="a b\n").code == 0
+        assert etcdctl2(member.url, "set", "x") == Outcome(1, "", "Error:  value required\n")
+        assert etcdctl2(member.url, "set") == Outcome(1, "", "Error:  key required\n")
     assert member.requests == ["PUT /v2/keys/x value=a+b%0A"]

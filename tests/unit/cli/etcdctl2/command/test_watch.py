@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, ctl, member_with
+from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
 
 CHANGE = {"action": "set", "node": {"key": "/x/y", "value": "v", "modifiedIndex": 7}}
 DIRECTORY = {"action": "create", "node": {"key": "/x/d", "dir": True, "modifiedIndex": 6}}
@@ -27,12 +27,12 @@ def keep_interrupts() -> object:
 
 def test_the_first_change_ends_it_but_for_directories() -> None:
     with member_with(answer(DIRECTORY), answer(CHANGE)) as member:
-        outcome = ctl(member.url, "watch", "--after-index=5", "--recursive", "x")
+        outcome = etcdctl2(member.url, "watch", "--after-index=5", "--recursive", "x")
     assert outcome == Outcome(0, "[set] /x/y\nv\n")
     assert member.requests == [f"GET /v2/keys/x?recursive=true&wait=true&waitIndex={index}" for index in (6, 7)]
 
 
 def test_for_ever_ends_with_an_error() -> None:
     with member_with(answer(CHANGE), answer(CLEARED, 400)) as member:
-        outcome = ctl(member.url, "watch", "-f", "x")
+        outcome = etcdctl2(member.url, "watch", "-f", "x")
     assert outcome == Outcome(4, "v\n", f"Error:  401: {CLEARED['message']} (c) [9]\n")
