@@ -14,6 +14,26 @@ from tests.support import parts
 from tests.support.machine import need_binding, need_compiler, need_namespaces, need_program
 from tools.compiled import Compiled
 
+# By itself, pytest shows the values of a failed `assert` only in test files.
+pytest.register_assert_rewrite(
+    "tests.clients.commands",
+    "tests.compat.discovery.tls_service",
+    "tests.e2e.archives.reading",
+    "tests.e2e.client.callers",
+    "tests.e2e.client.endings",
+    "tests.e2e.doctor.advice",
+    "tests.e2e.doctor.reports",
+    "tests.e2e.member.measuring",
+    "tests.sim.steps",
+    "tests.support.compat.etcd34",
+    "tests.support.lent_dashboard",
+    "tests.unit.api.traffic.audited",
+    "tests.unit.server.membership.applied_log",
+    "tests.unit.server.snapshot.sending",
+    "tests.unit.state.apply.results",
+    "tests.unit.transport.http1.in_memory",
+)
+
 # The same commit sees the same examples, unless ETCDKIT_NEW_EXAMPLES is set.
 settings.register_profile(
     "etcdkit",

@@ -9,9 +9,7 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import time
-from pathlib import Path
 
 import pytest
 import yaml
@@ -22,6 +20,7 @@ from etcdkit.embed.settings.flags import parse_arguments
 from tests.support.certificates import Authority
 from tests.support.harness import clean_environment, start_etcd
 from tests.support.hosts.helm import CHART, Refused, read_objects, render, run_helm
+from tests.support.ours import PROGRAMS
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client
 from tests.support.reference import REPOSITORY, reference_binary
@@ -29,7 +28,6 @@ from tests.support.reference import REPOSITORY, reference_binary
 pytestmark = pytest.mark.slow(order=4)
 
 MANIFESTS = REPOSITORY / "contrib/kubernetes"
-PROGRAMS = Path(sys.executable).parent
 PATH = f"{PROGRAMS}:{os.defpath}"
 CLIENT = {"podSelector": {"matchLabels": {"app": "gateway"}}}
 EVERYTHING = {

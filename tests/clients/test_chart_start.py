@@ -10,10 +10,10 @@ from argparse import Namespace
 
 import pytest
 
-from tests.clients.test_chart import PROGRAMS
 from tests.support.certificates import Authority
 from tests.support.harness import free_port, start_etcd
 from tests.support.hosts.helm import CHART
+from tests.support.ours import PROGRAMS
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.slow(order=4)

@@ -21,6 +21,7 @@ import pytest
 
 from tests.support.environments import QUICK_INSTALL
 from tests.support.harness import clean_environment
+from tests.support.hosts.containerfile import instructions
 from tests.support.hosts.installed import loopback, started
 from tests.support.machine import NAMESPACE, as_a_user
 from tests.support.patience import INSTALL_SECONDS, PATIENCE_SECONDS
@@ -28,7 +29,6 @@ from tests.support.reference import REPOSITORY
 
 pytestmark = pytest.mark.slow(order=4)
 
-CONTAINERFILE: Final = REPOSITORY / "contrib/Containerfile"
 SOURCE, PROGRAMS, STATE, LINKS = "/source", "/opt/etcdkit", "/var/lib/etcdkit", "/usr/local/bin"
 LIBRARY: Final = "/usr/local/lib"  # has the standard library
 USER: Final = "nobody"  # in place of the user that the image creates
@@ -48,12 +48,6 @@ def etcd():
 site.addsitedir(PACKAGES)
 sys.modules["etcdkit.cli.programs"] = sys.modules[__name__]
 """
-
-
-def instructions(kind: str) -> list[str]:
-    """Return what follows `kind`, with continued lines in one."""
-    text = CONTAINERFILE.read_text().replace("\\\n", " ")
-    return [line.removeprefix(kind).strip() for line in text.splitlines() if line.startswith(f"{kind} ")]
 
 
 def here(text: str, folder: Path) -> str:

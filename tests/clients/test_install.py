@@ -8,14 +8,14 @@ import sys
 import pytest
 
 from etcdkit.testing import EtcdServer
-from tests.clients.test_wheels import run
-from tests.e2e.manual.test_other_pages import is_like, read_commands
+from tests.clients.commands import run
 from tests.support.environments import uv_folder
 from tests.support.harness import clean_environment, start_etcd
 from tests.support.hosts.installation import PATIENT
 from tests.support.machine import go_etcd
 from tests.support.manual.console import type_commands
 from tests.support.manual.page_blocks import read_blocks
+from tests.support.manual.transcripts import is_like, read_commands
 from tests.support.reference import REPOSITORY
 
 pytestmark = [pytest.mark.slow(order=4), pytest.mark.needs("git")]

@@ -12,9 +12,9 @@ import yaml
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.request import watch_request
 from tests.clients.prometheus import Prometheus, hasten
-from tests.compat.monitoring.test_contrib import RULES, panel_expressions
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.machine import find_program, need
+from tests.support.monitoring import RULES, panel_expressions
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.patient_client import patient_client

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from etcdkit.base.version import RELEASE
-from tests.clients.test_wheels import run
+from tests.clients.commands import run
 from tests.support.environments import uv_folder
 from tests.support.manual.page_blocks import read_blocks, shell_blocks
 from tests.support.reference import REPOSITORY, reference_binary

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.clients.running import PROGRAMS, node_with, run_program, run_program_on_both
-from tests.compat.v2.test_v2_keys_real import find_etcd34
+from tests.support.compat.etcd34 import find_etcd34
 from tests.support.environments import python_environment
 from tests.support.machine import need
 from tests.support.ours import ours_binary

@@ -12,15 +12,14 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
 import pytest
 
-from tests.support.environments import QUICK_INSTALL, uv_folder
+from tests.clients.commands import run
+from tests.support.environments import uv_folder
 from tests.support.machine import need_binding
-from tests.support.patience import INSTALL_SECONDS
 from tests.support.reference import REPOSITORY, reference_binary
 
 pytestmark = pytest.mark.slow(order=4)
@@ -54,17 +53,6 @@ etcdutl version | head -1
 add --reinstall --no-deps "$(dirname "$WHEEL")"/*-py3-none-any.whl
 etcd --version | grep HTTP/2
 """
-
-
-def run(command: list[str], folder: Path, variables: Mapping[str, str]) -> str:
-    """Return what it prints. It has the settings of this machine for pip, and nothing of ours or of these tests."""
-    kept = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD", "PYTEST", "PYTHON"))}
-    environment = {**kept, **QUICK_INSTALL, "PIP_DISABLE_PIP_VERSION_CHECK": "1", **variables}
-    done = subprocess.run(
-        command, cwd=folder, env=environment, capture_output=True, text=True, timeout=INSTALL_SECONDS, check=False
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
 
 
 @pytest.fixture(params=WHEELS, ids=lambda wheel: wheel.name.split("-")[2] if wheel else "uncompiled")

@@ -6,8 +6,12 @@ A line: path, body. Streams are read to their first `lines` lines and then cut.
 from __future__ import annotations
 
 import base64
+import http.client
 import json
 from typing import Final, NamedTuple
+
+from tests.support.harness import EtcdProcess
+from tests.support.patience import PATIENCE_SECONDS
 
 
 class Request(NamedTuple):
@@ -320,3 +324,29 @@ HTTP: Final = [
 ]
 
 ALL: Final = KEYS + TXNS + BAD_JSON + BAD_VALUES + OTHERS + STREAMS + HTTP
+
+HEADERS: Final = (
+    "content-type",
+    "grpc-metadata-content-type",
+    "access-control-allow-origin",
+    "access-control-allow-methods",
+    "access-control-allow-headers",
+    "x-content-type-options",
+    "location",
+)
+Answer = tuple[int, dict[str, str], bytes]
+
+
+def ask(server: EtcdProcess, request: Request) -> Answer:
+    """Return status, the headers that matter, and the body."""
+    host, _, port = server.endpoint.rpartition(":")
+    connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE_SECONDS)
+    try:
+        body = request.body.encode() if isinstance(request.body, str) else request.body
+        connection.request(request.method, request.path, body, dict(request.headers))
+        response = connection.getresponse()
+        text = b"".join(response.readline() for _ in range(request.lines)) if request.lines else response.read()
+        headers = {name: value for name in HEADERS if (value := response.getheader(name)) is not None}
+        return response.status, headers, text
+    finally:
+        connection.close()

@@ -10,8 +10,8 @@ import os
 from functools import cache
 from pathlib import Path
 
-from tests.clients.test_container import CONTAINERFILE, instructions
 from tests.deploy.host import BUILD, provide, run
+from tests.support.hosts.containerfile import CONTAINERFILE, instructions
 from tests.support.reference import REPOSITORY
 
 IMAGE = "localhost/etcdkit:latest"

@@ -3,42 +3,15 @@
 from __future__ import annotations
 
 import json
-import secrets
 import time
 
 import pytest
 
-from tests.deploy.chart import PAGE, PASSWORD, REPLACE_CERTIFICATE, Release
-from tests.deploy.host import run
-from tests.deploy.node import running_node
-from tests.deploy.test_statefulset import REPLACE_VOLUME, update
-from tests.support.hosts.helm import need_helm
+from tests.deploy.chart import PAGE, PASSWORD, REPLACE_CERTIFICATE
+from tests.deploy.chart_steps import V2, check_needs_password
+from tests.deploy.statefulset_steps import REPLACE_VOLUME, update
 from tests.support.manual.page_blocks import shell_blocks
 from tests.support.patience import wait_until
-from tests.support.reference import REPOSITORY
-
-# A sync would turn to the advertised name, for which DNS can still have the address of a replaced pod.
-V2 = ("exec", "etcd-0", "--", "env", "ETCDCTL_API=2", "etcdctl", "--no-sync", "--timeout=1m", "--total-timeout=1m")
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    run(REPOSITORY / "tools/clients.sh", "helm")
-    need_helm()
-    with running_node(tmp_path_factory.mktemp("node")) as node:
-        yield node
-
-
-@pytest.fixture
-def release(node, tmp_path):
-    release = Release(node, f"test-{secrets.token_hex(2)}")
-    yield release
-    release.remove(tmp_path)
-
-
-def check_needs_password(release):
-    with pytest.raises(AssertionError, match="user name is empty"):
-        release.shell("kubectl exec etcd-0 -- etcdctl --dial-timeout=1m --command-timeout=1m get key 2>&1")
 
 
 def renew_certificate(release):

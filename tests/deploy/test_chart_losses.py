@@ -7,16 +7,14 @@ import time
 
 import pytest
 
-from tests.deploy import test_statefulset
+from tests.deploy import statefulset_steps
 from tests.deploy.chart import PAGE
-from tests.deploy.test_chart import check_needs_password, node, release  # noqa: F401
-from tests.deploy.test_chart_moves import FUNCTIONS, PLANNED_RESTORE, read_json
-from tests.deploy.test_statefulset import REPLACE_VOLUME
+from tests.deploy.chart_steps import FUNCTIONS, PLANNED_RESTORE, check_needs_password, read_json
+from tests.deploy.statefulset_steps import REPLACE_VOLUME
 from tests.support.manual.page_blocks import shell_blocks
 
-# ruff: noqa: F811 (fixtures)
 RECOVER = "".join(shell_blocks(PAGE, "A lost quorum"))
-(LEAVE_DEAD_NODE,) = shell_blocks(test_statefulset.PAGE, "A dead node")
+(LEAVE_DEAD_NODE,) = shell_blocks(statefulset_steps.PAGE, "A dead node")
 AS_TENANT = 'kubectl() { command kubectl --as=tenant "$@"; }\n'
 
 

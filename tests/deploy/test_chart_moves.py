@@ -2,28 +2,26 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
 import pytest
 
 from tests.deploy.chart import PAGE, PASSWORD
+from tests.deploy.chart_steps import (
+    DELETE_CLAIMS,
+    FUNCTIONS,
+    PLANNED_RESTORE,
+    V2,
+    check_needs_password,
+    read_json,
+)
 from tests.deploy.image import IMAGE
 from tests.deploy.released import extract_chart
-from tests.deploy.test_chart import V2, check_needs_password, node, release  # noqa: F401
-from tests.deploy.test_statefulset import update
+from tests.deploy.statefulset_steps import update
 from tests.support.machine import go_etcd
 from tests.support.manual.page_blocks import shell_blocks
 
-# ruff: noqa: F811 (fixtures)
-RESTORE_FUNCTIONS, _ = shell_blocks(PAGE, "Restore")
-SAVE_FUNCTION, PLANNED_RESTORE, DELETE_CLAIMS = shell_blocks(PAGE, "Planned restore")
-FUNCTIONS = f"exec 2>&1\n{RESTORE_FUNCTIONS}{SAVE_FUNCTION}"
 SETTINGS = f"--values etcd.yaml --set image.name={IMAGE}"
-
-
-def read_json(release, *arguments):
-    return json.loads(release.ctl(*arguments, "--write-out=json"))
 
 
 def test_a_cluster_in_bitnamis_layout_is_refused_and_then_moved(release):

@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import os
 import secrets
-import time
 
 import pytest
 
 from tests.deploy.node import running_node
 from tests.deploy.statefulset import MEMORY_MIB, StatefulSet
-from tests.support.manual.page_blocks import shell_blocks
+from tests.deploy.statefulset_steps import REPLACE_VOLUME, update
 
-PAGE = "docs/deploy/statefulset.md"
-(UPDATE,) = shell_blocks(PAGE, "Update")
-(REPLACE_VOLUME,) = shell_blocks(PAGE, "A lost volume")
 # Enough for an election on a busy machine. Waiting for a DNS cache takes longer.
 STOP_SECONDS_MAX = 4
 # The store stays small, but the log becomes larger than the memory limit.
@@ -39,15 +35,6 @@ def cluster(node, tmp_path):
     cluster = StatefulSet(node, f"test-{secrets.token_hex(2)}")
     yield cluster
     cluster.remove(tmp_path)
-
-
-def update(cluster):
-    began = time.monotonic()
-    cluster.run_script(UPDATE)
-    seconds = cluster.find_longest_stop(began)
-    print(f"the longest stop of writes in this update: {seconds:.2f} s")
-    cluster.check_writes()
-    return seconds
 
 
 def test_an_update_does_not_stop_writes(cluster):

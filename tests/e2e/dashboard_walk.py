@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import json
-import subprocess
 import time
 from base64 import b64encode
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import quote
 
@@ -15,23 +12,9 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
 from tests.support.browser import Browser, Page
 from tests.support.dashboard_data import SCRIPT
-from tests.support.harness import clean_environment
-from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 CONFIG = "/app/orders/config"
-
-
-@contextmanager
-def lent(endpoints: str, *flags: str) -> Iterator[str]:
-    """Run `etcdctl dashboard`, and yield the address that it prints."""
-    command = [str(ours_binary("etcdctl")), f"--endpoints={endpoints}", *flags, "dashboard"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=clean_environment()) as process:
-        assert process.stdout is not None
-        try:
-            yield process.stdout.readline().decode().strip()
-        finally:
-            process.terminate()
 
 
 def put_patiently(cluster, member, key, value):

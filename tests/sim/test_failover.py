@@ -13,6 +13,7 @@ from etcdkit.state.request.proposal import PUT
 from sim.workloads.requests import OK, LeaseGrant, Range, Renew, V2Call
 from sim.world import process
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
+from tests.sim.steps import seconds_until_ok
 
 pytestmark = pytest.mark.slow
 
@@ -28,12 +29,6 @@ def play(scenario, **settings):
 
 def is_proposal(message):
     return message.type == MSG_PROP
-
-
-def seconds_until_ok(run, *operations):
-    began = run.schedule.now
-    run.wait(lambda: all(operation.outcome == OK for operation in operations))
-    return run.schedule.now - began
 
 
 def retries(member):

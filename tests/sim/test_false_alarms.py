@@ -17,7 +17,7 @@ from sim.world.cluster import SimulatedCluster
 from tests.sim import auto_join_scripts
 from tests.sim.planting import Bug, Patch
 from tests.sim.scripted import ScriptedRun, script
-from tests.sim.test_torn_changes import add_voter, catch_up_and_tear
+from tests.sim.steps import add_voter, catch_up_and_tear
 
 pytestmark = pytest.mark.slow
 

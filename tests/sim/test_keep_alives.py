@@ -4,7 +4,7 @@ import pytest
 
 from etcdkit.base.errors import NoLeader
 from sim.workloads.requests import OK, LeaseGrant, Renew
-from tests.sim.test_slow_disks import play
+from tests.sim.steps import play
 
 TTL = 3
 NOT_FOUND = ("error", "LeaseNotFound")

@@ -2,42 +2,17 @@
 
 import pytest
 
-from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.constants import MSG_TIMEOUT_NOW
 from sim.workloads.requests import OK, LeaseGrant, Renew
-from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
-from tests.sim.test_failover import seconds_until_ok
+from tests.sim.scripted import FOREVER_SECONDS
+from tests.sim.steps import play, seconds_until_ok, set_sync_seconds, terms, write_for
 
 pytestmark = pytest.mark.slow(order=5)
-
-
-def play(scenario, members=3, check_quorum=True):
-    scenario = script(members=members, pre_vote=True, check_quorum=check_quorum)(scenario)
-    assert ScriptedRun(scenario, 0).find_fault() == ""
-
-
-def set_sync_seconds(run, members, seconds):
-    for member in members:
-        member.sync_factor = seconds / run.settings.sync_seconds
-
-
-def write_for(run, member, seconds, until=lambda: False):
-    """Keep the disks busy, so that each write also waits for the one before it."""
-    end = run.schedule.now + seconds
-    while run.schedule.now < end and not until():
-        if member.server.raft.accepts_proposals:
-            member.server.raft.propose([Entry()])
-        member.server.raft_loop.schedule()
-        run.sleep(0.2)
 
 
 def has_leader(members):
     rafts = [member.server.raft for member in members]
     return any(raft.is_leader and raft.applied_term == raft.term for raft in rafts)
-
-
-def terms(members):
-    return [member.server.raft.term for member in members]
 
 
 @pytest.mark.parametrize("seconds", [0, 0.05, 0.25, 0.6, 1.5])

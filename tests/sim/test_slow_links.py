@@ -4,7 +4,7 @@ import pytest
 
 from sim.workloads import client
 from sim.workloads.requests import LeaseGrant, Range, Renew
-from tests.sim.test_slow_disks import play, terms
+from tests.sim.steps import play, terms
 
 pytestmark = pytest.mark.slow(order=5)
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
-from tests.sim.test_slow_disks import set_sync_seconds, terms, write_for
+from tests.sim.steps import set_sync_seconds, terms, write_for
 
 pytestmark = pytest.mark.slow
 

@@ -2,35 +2,10 @@
 
 import pytest
 
-from etcdkit.raft.constants import MSG_APP
 from etcdkit.storage.wal.segment import SECTOR_BYTES
 from sim.world import process
-from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
-
-
-def add_voter(run, leader):
-    count = len(run.cluster.processes)
-    run.cluster.add_member(leader, is_learner=False)
-    run.wait(lambda: len(run.cluster.processes) > count)
-    run.wait(lambda: all(member.client_urls for member in leader.server.membership.get_members()))
-    run.sleep(0.5)
-
-
-def catch_up_and_tear(run, leader, member_id, value):
-    """Start the member, and cut off its first write in the entry with this value. Return its next process."""
-    with run.holding(lambda message: message.type == MSG_APP):
-        run.cluster.start(member_id)
-        run.sleep(0.5)  # for the writes of its start
-    member = run.cluster.find(member_id)
-    member.hang(FOREVER_SECONDS, with_store=False)
-    run.wait(lambda: member.server.raft.appended_index >= leader.server.raft.committed_index)
-    run.sleep(0.05)
-    member.disk_queue.interrupt(member.wal, steps=1)
-    run.cluster.crash(member_id, power=False)
-    data = member.disk.segments[-1].data
-    cut = (data.index(value) // SECTOR_BYTES + 1) * SECTOR_BYTES
-    data[cut:] = bytes(len(data) - cut)
-    return run.restart(member)
+from tests.sim.scripted import ScriptedRun, script
+from tests.sim.steps import add_voter, catch_up_and_tear
 
 
 @script(value_bytes=3 * SECTOR_BYTES)

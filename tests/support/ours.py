@@ -13,3 +13,6 @@ def ours_binary(name: str) -> Path:
     if not os.access(path, os.X_OK):
         raise FileNotFoundError(f"{path}: run `make dev`")
     return path
+
+
+PROGRAMS = Path(sys.executable).parent

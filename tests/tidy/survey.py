@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import ast
+import shutil
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
+
+import pytest
 
 REPOSITORY: Final = Path(__file__).resolve().parents[2]
 SOURCE: Final = REPOSITORY / "src" / "etcdkit"
@@ -65,3 +69,11 @@ def find_long_functions() -> dict[str, int]:
         for name, size in measure_functions(path.read_text())
         if size > FUNCTION_LINES_MAX
     }
+
+
+def tracked_files() -> list[Path]:
+    if not (REPOSITORY / ".git").exists() or shutil.which("git") is None:
+        pytest.skip("not a git checkout")
+    listed = subprocess.run(["git", "ls-files", "-z"], cwd=REPOSITORY, capture_output=True, check=True).stdout
+    paths = [REPOSITORY / name for name in listed.decode().split("\0") if name]
+    return [path for path in paths if path.is_file()]

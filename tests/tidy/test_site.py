@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.manual.page_blocks import ELSEWHERE, NOT_RUN, RUN, SHOWN, read_blocks
-from tests.tidy.test_tidy import tracked_files
+from tests.tidy.survey import tracked_files
 from tools.compiled import REPOSITORY
 from tools.site_pages import LINK, public_names, reference_text, resolve, uri_of
 

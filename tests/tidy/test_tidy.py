@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 from collections import Counter
 from pathlib import Path
-
-import pytest
 
 from tests.tidy.survey import (
     FILE_LINES_MAX,
@@ -19,6 +16,7 @@ from tests.tidy.survey import (
     measure_functions,
     name_of,
     source_files,
+    tracked_files,
 )
 
 # Said in pieces, so that this file may be looked at, too.
@@ -56,14 +54,6 @@ def test_nothing_is_left_for_later() -> None:
     ]
 
     assert not found, "an open question is an issue, and a decision belongs in docs/internals/design.md"
-
-
-def tracked_files() -> list[Path]:
-    if not (REPOSITORY / ".git").exists() or shutil.which("git") is None:
-        pytest.skip("not a git checkout")
-    listed = subprocess.run(["git", "ls-files", "-z"], cwd=REPOSITORY, capture_output=True, check=True).stdout
-    paths = [REPOSITORY / name for name in listed.decode().split("\0") if name]
-    return [path for path in paths if path.is_file()]
 
 
 def test_git_marks_exactly_the_generated_code():

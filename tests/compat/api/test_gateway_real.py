@@ -2,43 +2,14 @@
 
 from __future__ import annotations
 
-import http.client
 import re
 from pathlib import Path
 from typing import Final
 
 from tests.compat import gateway_requests
-from tests.compat.gateway_requests import Request
+from tests.compat.gateway_requests import Answer, Request, ask
 from tests.support.compat.both import run_on_both
 from tests.support.harness import EtcdProcess
-from tests.support.patience import PATIENCE_SECONDS
-
-HEADERS: Final = (
-    "content-type",
-    "grpc-metadata-content-type",
-    "access-control-allow-origin",
-    "access-control-allow-methods",
-    "access-control-allow-headers",
-    "x-content-type-options",
-    "location",
-)
-Answer = tuple[int, dict[str, str], bytes]
-
-
-def ask(server: EtcdProcess, request: Request) -> Answer:
-    """Return status, the headers that matter, and the body."""
-    host, _, port = server.endpoint.rpartition(":")
-    connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE_SECONDS)
-    try:
-        body = request.body.encode() if isinstance(request.body, str) else request.body
-        connection.request(request.method, request.path, body, dict(request.headers))
-        response = connection.getresponse()
-        text = b"".join(response.readline() for _ in range(request.lines)) if request.lines else response.read()
-        headers = {name: value for name in HEADERS if (value := response.getheader(name)) is not None}
-        return response.status, headers, text
-    finally:
-        connection.close()
-
 
 # Sizes, versions and times are each server's own.
 BLURRED: Final = re.compile(rb'"(version|raft_term|etcdserver)":"[0-9.]+"')

@@ -16,8 +16,7 @@ import pytest
 from websockets.asyncio.client import connect
 from websockets.exceptions import ConnectionClosed
 
-from tests.compat.api.test_gateway_real import Answer, ask
-from tests.compat.gateway_requests import Request
+from tests.compat.gateway_requests import Answer, Request, ask
 from tests.support.compat.both import run_on_both
 from tests.support.harness import EtcdProcess
 from tests.support.patience import PATIENCE_SECONDS

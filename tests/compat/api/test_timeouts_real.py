@@ -17,6 +17,7 @@ import pytest
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, UNKNOWN
 from etcdkit.pb import rpc_pb2 as pb
+from tests.compat.put_method import PUT
 from tests.support.compat.both import Client
 from tests.support.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
 from tests.support.ours import ours_binary
@@ -25,7 +26,6 @@ from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=3)
 
-PUT: Final = ("KV/Put", pb.PutRequest(key=b"a", value=b"v").SerializeToString())
 GET: Final = ("KV/Range", pb.RangeRequest(key=b"a").SerializeToString())
 SERIALIZABLE: Final = ("KV/Range", pb.RangeRequest(key=b"a", serializable=True).SerializeToString())
 GRANT: Final = ("Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=5).SerializeToString())

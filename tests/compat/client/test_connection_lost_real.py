@@ -18,7 +18,7 @@ import pytest
 
 from etcdkit.base.errors import UNAVAILABLE
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.api.test_timeouts_real import PUT
+from tests.compat.put_method import PUT
 from tests.support.compat.both import Client
 from tests.support.harness import free_port
 from tests.support.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster

@@ -37,7 +37,7 @@ from tests.support.harness import EtcdProcess, clean_environment, free_port, sta
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
-from tests.unit.server.bootstrap.test_force_new_cluster import force_recovered
+from tests.support.server.forcing import force_recovered
 
 pytestmark = pytest.mark.slow(order=5)
 

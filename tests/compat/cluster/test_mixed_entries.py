@@ -10,7 +10,7 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.compat.storage.test_log_of_a_real_etcd import NESTED_MAX, REQUESTS, STRANGE, nested_put
+from tests.compat.storage.logged_requests import NESTED_MAX, REQUESTS, STRANGE, nested_put
 from tests.support.compat.both import Client
 from tests.support.compat.mixed import (
     OURS,

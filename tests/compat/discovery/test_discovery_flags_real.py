@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from tests.compat.discovery.test_discovery_tls_real import (
+from tests.compat.discovery.tls_service import (
     READY,
     Service,
     run_member_until,

@@ -11,7 +11,7 @@ from typing import Final
 
 import pytest
 
-from tests.compat.v2.test_v2_keys_real import find_etcd34
+from tests.support.compat.etcd34 import find_etcd34
 from tests.support.harness import EtcdProcess, clean_environment, start_etcd, wait_until_healthy
 from tests.support.machine import need
 from tests.support.ours import ours_binary

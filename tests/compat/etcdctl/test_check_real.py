@@ -15,7 +15,7 @@ import pytest
 
 from etcdkit.client.rpc.method import MAINTENANCE_ALARM
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.compat.etcdctl.test_etcdctl_real import OURS, Outcome, level, real
+from tests.support.command_lines.comparing import OURS, Outcome, level, real
 from tests.support.harness import EtcdProcess, clean_environment, start_etcd
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.patient_client import patient_client

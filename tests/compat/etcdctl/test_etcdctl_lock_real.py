@@ -14,12 +14,12 @@ import threading
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
 
 import pytest
 
 from etcdkit.base.errors import LeaseNotFound
-from tests.compat.etcdctl.test_etcdctl_real import OURS, Line, Outcome, real, run
+from tests.support.command_lines.comparing import OURS, Line, Outcome, real, run
+from tests.support.command_lines.locks import COMMANDS, HELD, REFUSED
 from tests.support.harness import EtcdProcess, clean_environment, start_etcd
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client
@@ -91,16 +91,6 @@ def wait_queue(server: EtcdProcess, name: str, count: int) -> None:
         )
 
 
-HELD: Final = [
-    ("lock a", 2, signal.SIGINT),
-    ("lock a -w json", 1, signal.SIGTERM),
-    ("lock a -w fields", 12, signal.SIGTERM),
-    ("elect a x -w json", 1, signal.SIGTERM),
-    ("elect a 'my proposal'", 2, signal.SIGTERM),
-    ("elect a x -w fields", 12, signal.SIGINT),
-]
-
-
 @pytest.mark.parametrize(("text", "count", "number"), HELD)
 def test_a_turn_is_shown_and_ends_with_a_signal(text: str, count: int, number: int, server: EtcdProcess) -> None:
     seen = []
@@ -144,24 +134,12 @@ def test_a_signal_ends_the_waiting_with_an_error(text: str, server: EtcdProcess)
         holder.end(signal.SIGINT)
 
 
-COMMANDS: Final = [
-    "lock d -- sh -c 'echo out; echo err >&2; exit 3'",
-    "lock d -- sh -c 'cat; env | grep ETCD_ | sort; kill -9 $$'",
-    "lock d nosuch --ttl=-1",
-    "lock d /etc/passwd",
-    "lock d true --ttl=10000000000",
-]
-
-
 @pytest.mark.parametrize("text", COMMANDS)
 def test_commands_run_and_fail_alike(text: str, server: EtcdProcess) -> None:
     theirs, ours = (run(command, Line(text, stdin=b"not for it"), server.endpoint) for command in (real(), OURS))
 
     assert ours._replace(out=mask(ours.out)) == theirs._replace(out=mask(theirs.out))
     wait_queue(server, "d", 0)
-
-
-REFUSED: Final = ["lock NAME -w table", "elect NAME x -w table"]
 
 
 @pytest.mark.parametrize("text", REFUSED)

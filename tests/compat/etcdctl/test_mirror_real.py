@@ -17,7 +17,7 @@ import pytest
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import delete_request, put_request, watch_request
 from etcdkit.pb import kv_pb2
-from tests.compat.etcdctl.test_etcdctl_real import OURS, real
+from tests.support.command_lines.comparing import OURS, real
 from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.patient_client import patient_client

@@ -15,7 +15,8 @@ from typing import Any, Final
 
 import pytest
 
-from tests.compat.etcdctl.test_etcdctl_real import EXPIRING, READS, WRITES, Line, Outcome, level_lease, real, run
+from tests.support.command_lines.comparing import Line, Outcome, level_lease, real, run
+from tests.support.command_lines.keys import EXPIRING, READS, WRITES
 from tests.support.compat.both import run_on_both
 from tests.support.compat.directories import look, write
 from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd

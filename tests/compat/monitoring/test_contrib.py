@@ -18,16 +18,14 @@ from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
 from etcdkit.admin.backup.metrics import format_metrics
 from etcdkit.server.metrics.families import FAMILIES
-from tests.compat.monitoring.test_metrics_real import scrape
+from tests.compat.monitoring.metrics import scrape
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.machine import find_program, need
+from tests.support.monitoring import RULES, panel_expressions
 from tests.support.ours import ours_binary
-from tests.support.reference import REPOSITORY
 
 pytestmark = pytest.mark.slow(order=5)
 
-RULES: Final = REPOSITORY / "contrib/prometheus/alerts.yml"
-DASHBOARD: Final = REPOSITORY / "contrib/grafana/etcdkit.json"
 NAME: Final = re.compile(r"\b(?:etcd|etcdkit|grpc|process|os)_[a-z_]+\b(?!=)")
 LABELS: Final = re.compile(r"\{[^}]*\}|\((?:job|instance|grpc_|le|To|op)[^)]*\)")
 FAILURES: Final = "etcd_network_peer_sent_failures_total"
@@ -39,11 +37,6 @@ def rule_expressions() -> list[str]:
     """Those on the metrics of members."""
     groups = yaml.safe_load(RULES.read_text())["groups"]
     return [rule["expr"] for group in groups for rule in group["rules"] if "Backup" not in rule["alert"]]
-
-
-def panel_expressions() -> list[str]:
-    panels = json.loads(DASHBOARD.read_text())["panels"]
-    return [target["expr"] for panel in panels for target in panel["targets"]]
 
 
 def metrics_named(expressions: Iterable[str]) -> set[str]:

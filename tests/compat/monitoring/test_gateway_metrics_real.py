@@ -11,8 +11,7 @@ from typing import Final
 
 import pytest
 
-from tests.compat.api.test_gateway_real import ask
-from tests.compat.gateway_requests import FOO, Request, put
+from tests.compat.gateway_requests import FOO, Request, ask, put
 from tests.support.compat.both import run_on_both
 from tests.support.harness import EtcdProcess
 from tests.support.patience import PATIENCE_SECONDS

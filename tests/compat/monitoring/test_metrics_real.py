@@ -5,22 +5,26 @@ What is meant to differ stands in `test_ops_real`, with its reason; any other di
 
 from __future__ import annotations
 
-import http.client
-import re
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 import pytest
 
-from tests.compat.monitoring.test_ops_real import ONLY_OURS, ONLY_OURS_PREFIXES, ONLY_REAL, ONLY_REAL_PREFIXES
-from tests.support.harness_cluster import HarnessMember, RunningCluster, start_etcd_cluster
+from tests.compat.monitoring.metrics import (
+    ONLY_OURS,
+    ONLY_OURS_PREFIXES,
+    ONLY_REAL,
+    ONLY_REAL_PREFIXES,
+    Shown,
+    scrape,
+)
+from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=5)
 
-SUFFIXES: Final = ("_bucket", "_sum", "_count")
 # Either may have them or not.
 BY_CHANCE: Final = {
     "etcd_debugging_store_reads_total",  # counts what code happens to read of the v2 store
@@ -46,36 +50,6 @@ SAME_NUMBERS: Final = (
     "etcd_server_has_leader",
     "etcd_server_is_learner",
 )
-
-
-class Shown(NamedTuple):
-    """One scrape: the kind of each family, the names of its labels, and every sample."""
-
-    kinds: dict[str, str]
-    labels: dict[str, set[str]]
-    samples: dict[str, float]
-
-
-def scrape(member: HarnessMember) -> Shown:
-    host, _, port = member.endpoint.rpartition(":")
-    connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE_SECONDS)
-    try:
-        connection.request("GET", "/metrics")
-        text = connection.getresponse().read().decode()
-    finally:
-        connection.close()
-    shown = Shown({}, {}, {})
-    for line in text.splitlines():
-        if line.startswith("# TYPE "):
-            _, _, name, kind = line.split()
-            shown.kinds[name] = kind
-        elif not line.startswith("#"):
-            sample, _, value = line.rpartition(" ")
-            shown.samples[sample] = float(value)
-            name, _, labels = sample.partition("{")
-            family = name if name in shown.kinds else next(name.removesuffix(s) for s in SUFFIXES if name.endswith(s))
-            shown.labels.setdefault(family, set()).update(re.findall(r'(\w+)="', labels))
-    return shown
 
 
 def play(cluster: RunningCluster) -> None:

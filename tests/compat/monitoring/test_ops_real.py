@@ -17,6 +17,7 @@ from etcdkit.base.log import close_logger
 from etcdkit.base.version import VERSION
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_starting
+from tests.compat.monitoring.metrics import ONLY_OURS, ONLY_OURS_PREFIXES, ONLY_REAL, ONLY_REAL_PREFIXES
 from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.log_output import logger_to
 from tests.support.ours import ours_binary
@@ -27,20 +28,6 @@ pytestmark = pytest.mark.slow(order=5)
 
 REAL_VERSION: Final = "3.5.1"
 
-# Families that 3.5.1 shows and we do not.
-ONLY_REAL: Final = {
-    "etcd_server_go_version": "there is no Go here",
-    "promhttp_metric_handler_requests_in_flight": "of Go's HTTP handler",
-    "promhttp_metric_handler_requests_total": "of Go's HTTP handler",
-}
-ONLY_REAL_PREFIXES: Final = {"go_": "of Go's runtime; python_* tells of ours"}
-# Families that we show and 3.5.1 does not.
-ONLY_OURS: Final = {
-    "etcd_disk_wal_write_duration_seconds": "added by a later 3.5",
-    "etcd_server_healthcheck": "of /livez and /readyz, added by a later 3.5",
-    "etcd_server_healthchecks_total": "of /livez and /readyz, added by a later 3.5",
-}
-ONLY_OURS_PREFIXES: Final = {"python_": "of our runtime", "etcdkit_": "our own; that of pauses comes with the first"}
 # Families whose children come with what happened: present or not on either side.
 WITH_CHILDREN: Final = {
     "etcd_debugging_store_reads_total": "counts reads of the v2 store",

@@ -11,6 +11,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
+from tests.compat.security.streams import ALLOWED, ask_stream
 from tests.support.compat.auth_matrix import (
     CALLERS,
     CHEAP,
@@ -33,12 +34,9 @@ pytestmark = pytest.mark.slow(order=5)
 
 Cells = dict[tuple[str, bytes], tuple[int, str]]
 STREAMS: Final = ("Watch/Watch", "Lease/LeaseKeepAlive", "Maintenance/Snapshot", "/v3electionpb.Election/Observe")
-ALLOWED: Final = (0, "")
 # An entry that changes nothing. Before it notes that a change of members is applied, which may be after the answer, the
 # real one drops the next such change, which then times out: another entry has to come between them.
 BETWEEN_CHANGES: Final = Step(b"root", "Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=9))
-# A stream that ended well, and told nothing.
-NOTHING: Final = (0, "nothing")
 
 
 def ask_everything(server: EtcdProcess) -> Cells:
@@ -65,24 +63,6 @@ def ask(player: Player, server: EtcdProcess, row: Row, caller: bytes) -> tuple[i
         request = pb.MemberAddRequest(peerURLs=[server.peer_url], isLearner=request.isLearner)
     answer = player.play(Step(caller, method, request))
     return answer.code, answer.text
-
-
-def ask_stream(player: Player, method: str, request: Any, caller: bytes) -> tuple[int, str]:
-    """Return how the stream ended, or ALLOWED when a first message came. Of a watch: why it was cancelled."""
-    stream = player.channel.stream(path_of(method), player.metadata(caller))
-    is_watch = isinstance(request, pb.WatchCreateRequest)
-    try:
-        stream.write((pb.WatchRequest(create_request=request) if is_watch else request).SerializeToString())
-        if not is_watch:
-            stream.finish_writing()
-        message = stream.read(PATIENCE_SECONDS)
-    except EtcdError as error:
-        return error.code, error.text
-    finally:
-        stream.cancel()
-    if message is None:
-        return NOTHING
-    return (0, pb.WatchResponse.FromString(message).cancel_reason) if is_watch else ALLOWED
 
 
 def assert_alike(seen: Both[Cells]) -> None:

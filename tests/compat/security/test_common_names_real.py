@@ -13,8 +13,8 @@ import pytest
 from etcdkit.client.tls import default_context
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.compat.security.test_auth_matrix_real import ask_stream
-from tests.compat.security.test_tls_real import start_secure
+from tests.compat.security.streams import ask_stream
+from tests.compat.security.tls_member import start_secure
 from tests.support.certificates import Authority, Pair
 from tests.support.compat.auth_matrix import CHEAP, delete, get, put, set_up, txn
 from tests.support.compat.auth_operations import Player, Step

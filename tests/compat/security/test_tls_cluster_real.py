@@ -11,7 +11,8 @@ import pytest
 from tests.support.certificates import SELF_SIGNED, Authority, Pair, Tls, make_tls
 from tests.support.harness_cluster import STEADY_FLAG, HarnessMember, RunningCluster, start_etcd_cluster
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patience import PATIENCE_SECONDS
+from tests.support.printed import wait_printed
 from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=4)
@@ -20,15 +21,6 @@ pytestmark = pytest.mark.slow(order=4)
 def start(folder: Path, whose: Sequence[str], tls: Tls, flags: Sequence[str] = ()) -> RunningCluster:
     binaries = [ours_binary("etcd") if each == "ours" else reference_binary("etcd") for each in whose]
     return start_etcd_cluster(folder, len(whose), binaries=binaries, flags=flags, tls=tls)
-
-
-def wait_printed(cluster: RunningCluster, member: HarnessMember, printed: str, *arguments: str) -> None:
-    """Wait until the real etcdctl prints just this."""
-    wait_until(
-        lambda: cluster.ctl(*arguments, at=member) == printed,
-        lambda: f"{printed!r} from {member.name}:\n{member.running.log_tail()}",
-        ignoring=RuntimeError,
-    )
 
 
 def peer_rules(tls: Tls, folder: Path, revoked: Sequence[Pair] = ()) -> list[str]:

@@ -13,9 +13,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.compat.security.tls_member import start_secure
 from tests.support.certificates import Authority, Pair
 from tests.support.etcdctl import ctl
-from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
+from tests.support.harness import EtcdProcess, clean_environment, free_port
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
@@ -24,21 +25,6 @@ pytestmark = pytest.mark.slow(order=5)
 
 HTTP_REQUEST = b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
 SERVERS = ("ours", "real")
-
-
-def start_secure(folder: Path, whose: str, flags: list[str], port: int | None = None) -> EtcdProcess:
-    """Start an etcd that serves clients by https. It may refuse a look at /health, so its log says when it is ready."""
-    binary = ours_binary("etcd") if whose == "ours" else reference_binary("etcd")
-    (folder / f"{whose}.log").unlink(missing_ok=True)
-    etcd = start_etcd(
-        folder, name=whose, binary=binary, client_port=port, client_scheme="https", flags=flags, wait=False
-    )
-    try:
-        etcd.wait_logged("serving client traffic")
-    except BaseException:
-        etcd.kill()
-        raise
-    return etcd
 
 
 def is_served(

@@ -7,15 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.etcdctl.test_etcdctl_real import Line, Outcome, run
-from tests.compat.v2.test_etcdctl2_real import API_2, programs, run_v2, start
+from tests.compat.v2.etcdctl2 import API_2, run_v2, start
+from tests.support.command_lines.comparing import Line, Outcome, run
 from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.machine import UNPACKED
 from tests.support.ours import ours_binary
 
 pytestmark = pytest.mark.slow(order=5)
-
-__all__ = ["programs"]  # a fixture
 
 
 # More than a snapshot of the log holds.

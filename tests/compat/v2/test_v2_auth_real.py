@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.v2.test_v2_keys_real import Pair, find_etcd34
+from tests.support.compat.etcd34 import Pair, find_etcd34
 from tests.support.compat.mixed import OURS, REAL, start_mixed_cluster
 from tests.support.compat.v2_auth_calls import (
     BAD_HEADERS,

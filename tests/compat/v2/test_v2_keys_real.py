@@ -8,43 +8,22 @@ from __future__ import annotations
 import os
 import random
 from collections.abc import Iterator
-from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
 from tests.compat.v2_operations import random_call
 from tests.compat.v2_pages import PAGE_CALLS
 from tests.compat.v2_waits import Waiting, closing_calls, random_wait
+from tests.support.compat.etcd34 import Pair, find_etcd34
 from tests.support.compat.v2_http import Call, V2Client
 from tests.support.harness import start_etcd
-from tests.support.machine import UNPACKED, need
+from tests.support.machine import need
 from tests.support.ours import ours_binary
 
 pytestmark = pytest.mark.slow
 
 SEEDS = range(int(os.environ.get("ETCDKIT_V2_SEEDS", "1")))
 STEPS = int(os.environ.get("ETCDKIT_V2_STEPS", "400"))
-
-
-def find_etcd34() -> Path | None:
-    found = UNPACKED / "etcd"
-    return found if found.exists() else None
-
-
-class Pair:
-    """Both members, asked the same."""
-
-    def __init__(self, theirs: V2Client, ours: V2Client) -> None:
-        self.theirs = theirs
-        self.ours = ours
-
-    def compare(self, call: Call, *, has_raft_index: bool = True) -> None:
-        """Ask both. While anything can expire, their logs grow by themselves: then raft's index does not count."""
-        theirs, ours = self.theirs.ask(call), self.ours.ask(call)
-        if not has_raft_index:
-            theirs, ours = replace(theirs, raft_index=None), replace(ours, raft_index=None)
-        assert ours == theirs, f"{call}\nours   {ours}\ntheirs {theirs}"
 
 
 @pytest.fixture(scope="module")

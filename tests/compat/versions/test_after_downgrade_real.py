@@ -7,7 +7,7 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.secured import SecuredCluster, call
-from tests.compat.versions.test_newer_clusters_real import lower
+from tests.compat.versions.downgrading import lower
 from tests.support.compat.v2_http import ask_once
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.machine import go_etcd

@@ -14,10 +14,9 @@ import pytest
 from etcdkit.base.errors import FAILED_PRECONDITION, EtcdError
 from etcdkit.pb import auth_pb2, health_pb2
 from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.api.test_gateway_real import ask
-from tests.compat.gateway_requests import Request
-from tests.compat.monitoring.test_metrics_real import scrape
-from tests.compat.security.test_auth_matrix_real import ask_stream
+from tests.compat.gateway_requests import Request, ask
+from tests.compat.monitoring.metrics import scrape
+from tests.compat.security.streams import ask_stream
 from tests.support.compat.auth_matrix import CHEAP, set_up
 from tests.support.compat.auth_operations import Player, Step
 from tests.support.compat.both import NEWER_VERSIONS, Client, path_of, run_on_version

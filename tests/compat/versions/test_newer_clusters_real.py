@@ -7,8 +7,8 @@ the tests let a snapshot follow the last change, before they start it.
 import pytest
 
 from etcdkit.base.behavior import BEHAVIORS
-from etcdkit.pb import rpc_pb2 as pb
-from tests.compat.secured import Load, SecuredCluster, call
+from tests.compat.secured import Load, SecuredCluster
+from tests.compat.versions.downgrading import lower
 from tests.support.machine import go_etcd
 
 pytestmark = pytest.mark.slow(order=4)
@@ -88,17 +88,6 @@ def test_a_full_member(tmp_path, go):
             cluster.replace(first, go)
             cluster.replace(second, go, kill=True)
             load.check()
-
-
-def lower(cluster, member, name):
-    request = pb.DowngradeRequest(action=pb.DowngradeRequest.ENABLE, version=name)
-
-    def is_enabled():
-        with cluster.connect([member]) as client:
-            return client.maintenance.status().downgradeInfo.enabled or call("Maintenance/Downgrade", request)(client)
-
-    cluster.wait("the downgrade's start", is_enabled)
-    cluster.wait_version(name)
 
 
 def wait_lowered(cluster):

@@ -21,9 +21,8 @@ from etcdkit.client.rpc.client import RpcClient
 from etcdkit.testing import EtcdCluster, EtcdServer
 from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
-from tests.e2e.archives.run import read_database
+from tests.e2e.archives.reading import metrics, restore
 from tests.support.patience import PATIENCE_SECONDS, wait_until
-from tests.unit.admin.backup.test_metrics import values_of
 
 pytestmark = pytest.mark.slow(order=4)
 
@@ -73,18 +72,6 @@ def save(server, folder, *flags, code=0):
     archiver = Archiver(server.endpoint, folder, flags)
     assert archiver.wait() == code, archiver.printed
     return archiver.printed
-
-
-def restore(folder, *words):
-    data_dir = folder.with_name(f"data-{time.monotonic_ns()}")
-    run(["snapshot", "restore", str(folder), f"--data-dir={data_dir}", *words])
-    assert [path.name for path in data_dir.iterdir()] == ["member"]
-    keys, _ = read_database(data_dir / "member/snap/db")
-    return {name.decode(): key.value.decode() for name, key in keys.items()}
-
-
-def metrics(folder):
-    return values_of((folder / METRICS_NAME).read_text())
 
 
 def empty(server, tmp_path):

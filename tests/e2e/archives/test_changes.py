@@ -22,7 +22,7 @@ from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
-from tests.e2e.archives.test_archives import metrics, restore
+from tests.e2e.archives.reading import metrics, restore
 from tests.support.certificates import Authority
 from tests.support.harness import clean_environment, free_port
 from tests.support.harness_cluster import start_etcd_cluster

@@ -7,26 +7,16 @@ In each round, callers run operations in blocks of their own, and some of these 
 import asyncio
 import subprocess
 import sys
-import time
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
-from random import Random
-from types import SimpleNamespace
 
 import pytest
 
-from etcdkit import AsyncClient, Client, EtcdError
-from tests.e2e.client import test_client_endings as endings
-from tests.e2e.client.test_client_endings import OPERATIONS, POINTS, TTL, connect, has_no_keys
-from tests.support.client_halves import block, done
+from etcdkit import AsyncClient
+from tests.e2e.client.callers import Threads, run_rounds
 from tests.support.patience import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.slow(order=5)
-
-server, judge = endings.server, endings.judge
-# The others expect to be alone with their keys or their file.
-SHAREABLE = [operation for name, operation in OPERATIONS.items() if name not in ("keys", "snapshot")]
 
 
 class Tasks:
@@ -40,76 +30,6 @@ class Tasks:
             await asyncio.wait_for(operation(client), random.uniform(0, 0.02))
 
 
-class Threads:
-    half = Client
-    sleep = staticmethod(time.sleep)
-
-    def run(self, coroutine):
-        with suppress(StopIteration):
-            coroutine.send(None)  # with Client, nothing in it waits for a loop
-
-    async def gather(self, *coroutines):
-        with ThreadPoolExecutor(len(coroutines)) as threads:
-            list(threads.map(self.run, coroutines))
-
-    async def cancel(self, operation, client, random):
-        point = random.choice(endings.run_with_signal(operation, client, None, None))
-        endings.run_with_signal(operation, client, point, endings.interrupt)
-
-
-class Greenlets(Threads):
-    async def cancel(self, operation, client, random):
-        import gevent
-
-        with gevent.Timeout(random.uniform(0, 0.02), False):
-            await operation(client)
-
-
-class Round:
-    def __init__(self, runtime, client):
-        self.runtime, self.client = runtime, client
-        self.has_close_begun = self.has_close_ended_calls = False
-
-    async def call(self, random):
-        for operation in random.sample(SHAREABLE, 3):
-            await done(self.runtime.sleep(random.uniform(0, 0.03)))
-            is_later = self.has_close_ended_calls
-            try:
-                async with block(self.client):
-                    if random.random() < 0.3:
-                        await self.runtime.cancel(operation, self.client, random)
-                    else:
-                        await operation(self.client)
-            except EtcdError:
-                if is_later or not self.has_close_begun:
-                    raise
-                self.has_close_ended_calls = True  # although it may still be running
-                async with block(self.client):
-                    await done(self.client.put("state", "stopped"))
-
-    async def close(self, random):
-        async with block(self.client), block(self.client.lock("held/closer", ttl=TTL)) as lock:
-            await done(self.runtime.sleep(random.uniform(0, 0.05)))
-            self.has_close_begun = True
-            await done(self.client.close())
-            self.has_close_ended_calls = True
-            assert not lock.lost.is_set()
-
-
-async def run_rounds(runtime, endpoint):
-    server = SimpleNamespace(endpoint=endpoint)
-    for seed in range(POINTS):
-        print("seed", seed)
-        shared = Round(runtime, connect(runtime.half, server))
-        callers = [shared.call] * 4 + [shared.close] * (seed % 2)
-        await runtime.gather(*(caller(Random(f"{seed} {at}")) for at, caller in enumerate(callers)))
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        with connect(Client, server) as judge:
-            while not has_no_keys(judge):
-                assert time.monotonic() < deadline, "a key is left"
-                await done(runtime.sleep(0.01))
-
-
 @pytest.mark.filterwarnings("ignore::ResourceWarning", "ignore:(?s).*KeyboardInterrupt")
 @pytest.mark.parametrize("runtime", [Tasks, Threads])
 def test_only_a_caller_that_was_ended_sees_an_error(server, judge, runtime):
@@ -119,7 +39,7 @@ def test_only_a_caller_that_was_ended_sees_an_error(server, judge, runtime):
 def test_only_a_greenlet_that_was_ended_sees_an_error(server, judge):
     program = f"""
 import gevent.monkey; gevent.monkey.patch_all()
-from tests.e2e.client.test_client_callers import Greenlets, run_rounds
+from tests.e2e.client.callers import Greenlets, run_rounds
 Greenlets().run(run_rounds(Greenlets(), {server.endpoint!r}))
 """
     subprocess.run([sys.executable, "-c", program], cwd=Path(__file__).parents[3], check=True, timeout=PATIENCE_SECONDS)

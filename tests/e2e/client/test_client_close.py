@@ -18,7 +18,7 @@ from etcdkit import AsyncClient, Client, Closed, NotSent, Unreachable
 from etcdkit.client.rpc import AsyncRpcClient
 from etcdkit.testing import EtcdServer
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.e2e.client.test_client_endings import open_sockets, within
+from tests.e2e.client.endings import open_sockets, within
 from tests.support.client_halves import HALVES, beside, block, done, enter, in_loop, in_thread, leave, until_count
 from tests.support.harness import free_port
 from tests.support.patience import PATIENCE_SECONDS, until

@@ -6,13 +6,13 @@ import sys
 import threading
 from contextlib import AsyncExitStack, contextmanager, suppress
 from itertools import count
-from traceback import walk_stack
 
 import pytest
 
 from etcdkit import AsyncClient, Compacted, put
 from etcdkit.client.rpc.pool import Pool
 from etcdkit.testing import EtcdServer
+from tests.e2e.client.endings import is_in_finalizer
 from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 
 pytestmark = pytest.mark.slow(order=5)
@@ -42,11 +42,6 @@ def test_watches_leave_room_for_other_calls(server, http2):
         await until(lambda: not any(channel.is_connected for channel in overflow))
 
     asyncio.run(scenario())
-
-
-def is_in_finalizer(frame):
-    """The collector may run one at any time, and Python passes no exception from there to the reader."""
-    return any(each.f_code.co_name == "__del__" for each, _ in walk_stack(frame))
 
 
 @contextmanager

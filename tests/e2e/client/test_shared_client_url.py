@@ -1,7 +1,5 @@
 """Members that advertise one client URL, as behind a Kubernetes Service. The first member's port plays the service."""
 
-import asyncio
-import contextlib
 import json
 import urllib.request
 from pathlib import Path
@@ -9,12 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit import Client
-from etcdkit.api.dashboard.fields import Fields
-from etcdkit.api.dashboard.members import overview
-from etcdkit.cli.common.flags import FlagSet
-from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
-from etcdkit.cli.etcdctl.session import Session
-from etcdkit.cli.etcdctl.table import ROOT, flags_of
+from tests.e2e.client.overview import verdict_of_etcdctl
 from tests.support.etcdctl import PATIENT_COMMAND, ctl
 from tests.support.harness import free_port
 from tests.support.harness_cluster import start_etcd_cluster
@@ -42,21 +35,6 @@ def overview_of(member):
     request = urllib.request.Request(f"{member.client_url}/dashboard/api/overview", b"{}", {"X-Etcd-Dashboard": "1"})
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_SECONDS) as answer:
         return json.load(answer)
-
-
-def overview_of_etcdctl(endpoints):
-    async def ask():
-        flags = FlagSet(flags_of([ROOT])).parse([f"--endpoints={endpoints}", f"--command-timeout={PATIENCE_SECONDS}s"])
-        async with contextlib.AsyncExitStack() as stack:
-            forwarder = Forwarder(Session(flags, {}))
-            stack.push_async_callback(forwarder.close)
-            return await overview(forwarder, Fields({}))
-
-    return asyncio.run(ask())
-
-
-def verdict_of_etcdctl(endpoints):
-    return overview_of_etcdctl(endpoints)["verdict"]["text"]
 
 
 def test_members_are_found_at_their_own_urls(tmp_path):

@@ -2,36 +2,18 @@
 
 import json
 import subprocess
-import time
-from contextlib import suppress
 
 import pytest
 
-from etcdkit.base.errors import EtcdError, MemberNotFound, TooManyLearners
-from etcdkit.base.ids import compute_member_id
+from etcdkit.base.errors import EtcdError
 from etcdkit.throwaway.ports import free_port
-from tests.e2e.doctor.test_doctor import PATIENT, only
+from tests.e2e.clusters.equal_ids import try_both_roles
+from tests.e2e.doctor.reports import PATIENT, only
 from tests.support.faults.repairs import REBUILT, put_keys, start_cluster, truncate_store
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
 pytestmark = pytest.mark.slow(order=5)
-
-
-def try_both_roles(client):
-    """Ask for a learner too many, and then for a voter. Return the ID; None if a new second began in between."""
-    urls = [f"http://127.0.0.1:{free_port()}"]
-    time.sleep(1 - time.time() % 1)
-    first = int(time.time())
-    with pytest.raises(TooManyLearners):
-        client.cluster.member_add(urls, is_learner=True)
-    member_id = client.cluster.member_add(urls).member.ID
-    if member_id == compute_member_id(urls, "", first):
-        return member_id
-    for second in range(first, int(time.time()) + 1):  # a member with a higher limit has accepted the learner
-        with suppress(MemberNotFound):
-            client.cluster.member_remove(compute_member_id(urls, "", second))
-    return None
 
 
 def add_voter_after_refusal(cluster):

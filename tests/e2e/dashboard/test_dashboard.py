@@ -9,11 +9,11 @@ import pytest
 
 from etcdkit.base.version import RELEASE
 from tests.e2e import dashboard_walk as walk
-from tests.e2e.dashboard_walk import lent
 from tests.support.browser import Browser, Page
 from tests.support.dashboard_data import fill
 from tests.support.harness import clean_environment, start_etcd
 from tests.support.harness_cluster import RunningCluster, start_etcd_cluster
+from tests.support.lent_dashboard import lent
 from tests.support.ours import ours_binary
 from tests.support.patient_client import patient_client
 from tests.support.reference import reference_binary

@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from etcdkit.base.version import RELEASE
-from tests.compat.security.test_tls_cluster_real import wait_printed
-from tests.e2e.dashboard_walk import lent
 from tests.support.harness import clean_environment
 from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.lent_dashboard import lent
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.printed import wait_printed
 from tests.support.reference import reference_binary
 
 pytestmark = [pytest.mark.slow(order=5), pytest.mark.needs("curl")]

@@ -10,9 +10,9 @@ from etcdkit import Client, admin
 from etcdkit.admin.doctor import diagnosis
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.throwaway.target import Target
-from tests.e2e.client.test_shared_client_url import verdict_of_etcdctl
-from tests.e2e.doctor.test_doctor import PATIENT, SPEED, ctl_at, executable, grpc_proxy, only, put_many, report  # noqa: F401
-from tests.e2e.doctor.test_doctor_advice import connect, examine, restart
+from tests.e2e.client.overview import verdict_of_etcdctl
+from tests.e2e.doctor.advice import connect, examine, restart
+from tests.e2e.doctor.reports import PATIENT, SPEED, ctl_at, grpc_proxy, only, put_many, report
 from tests.soak.health import watching_health
 from tests.support.harness import free_port
 from tests.support.harness_cluster import STEADY_FLAG, start_etcd_cluster
@@ -29,7 +29,7 @@ def alias(member):
     return member.endpoint.replace("127.0.0.1", "localhost")
 
 
-def test_one_member_under_two_names_is_no_split_brain(executable):  # noqa: F811
+def test_one_member_under_two_names_is_no_split_brain(executable):
     with EtcdServer(executable=executable) as server:
         with Client([server.endpoint, alias(server)], timeout=PATIENCE_SECONDS) as client:
             assert examine(client, "agreement") == []

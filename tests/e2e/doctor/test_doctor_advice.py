@@ -6,24 +6,20 @@ Critical advice is followed in test_doctor_critical.py, that about faults in tes
 
 from __future__ import annotations
 
-import os
-import re
 import ssl
-import subprocess
 import urllib.request
-from dataclasses import replace
 
 import pytest
 
-from etcdkit import Client, admin
-from etcdkit.admin.doctor.checks import CHECKS
+from etcdkit import Client
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.throwaway.member import describe
 from tests.e2e.diverged_store import replace_in_store
-from tests.e2e.doctor.test_doctor import PATIENT, ctl_at
+from tests.e2e.doctor.advice import add_flags, connect, examine, flags_in, paste, restart, restore_member
+from tests.e2e.doctor.reports import PATIENT, ctl_at
 from tests.support.certificates import Authority
 from tests.support.faults.slow_disk import slow_disk
 from tests.support.ours import ours_binary
@@ -31,14 +27,6 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=5)
-
-
-def connect(served, **settings):
-    return Client(served.target.endpoints, **{"timeout": PATIENCE_SECONDS, "ca": served.target.ca, **settings})
-
-
-def examine(client, check):
-    return admin.diagnose(client, skip=[name for name in CHECKS if name != check]).findings
 
 
 def find(client, check, text=""):
@@ -50,39 +38,6 @@ def find(client, check, text=""):
 def check_is_mended(client, check):
     wait_until(lambda: not examine(client, check), lambda: examine(client, check))
     assert client.get("key").value == b"value"
-
-
-def flags_in(command, **values):
-    """Return the flags that are advised for etcd, with values for the words in capitals."""
-    words = re.search(r"\betcd((?: --[^\s`]+)+)", command)[1].split()
-    return [re.sub(r"(?<==)[A-Z_]+$", lambda word: str(values[word[0]]), word) for word in words]
-
-
-def add_flags(member, flags, **changes):
-    member._program = replace(member._program, flags=[*member._program.flags, *flags], **changes)
-
-
-def restart(member, flags, **changes):
-    member.kill()
-    add_flags(member, flags, **changes)
-    member.start()
-
-
-def paste(command, typed=""):
-    variables = {"PATH": f"{os.path.dirname(ours_binary('etcdctl'))}:{os.defpath}"}
-    command = command.replace("etcdctl ", f"etcdctl {PATIENT} ")
-    done = subprocess.run(command, shell=True, env=variables, input=typed, capture_output=True, text=True, check=False)
-    assert not done.returncode, done.stderr
-    return done.stdout
-
-
-def restore_member(advice, member, members, flags="", **source):
-    """Run the advised restore for one of the new cluster's members, and start it."""
-    values = {**source, "NAME": member.name, "DATA_DIR": member._data_directory, "TOKEN": "etcd-cluster"}
-    values |= {"PEER_URL": member.peer_url, "ALL_MEMBERS": describe(members)}
-    command = re.search("`(etcdutl snapshot restore .*?)`", advice)[1]
-    paste(re.sub("[A-Z_]{4,}", lambda word: str(values[word[0]]), command) + f" {flags}")
-    member.launch()
 
 
 def test_the_disk_the_history_the_quota_and_the_users_of_one_member(tmp_path, monkeypatch):

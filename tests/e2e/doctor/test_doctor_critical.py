@@ -22,11 +22,11 @@ from etcdkit.testing import EtcdCluster
 from etcdkit.throwaway.cluster import ClusterMember
 from etcdkit.throwaway.member import describe
 from etcdkit.throwaway.ports import free_port
-from tests.e2e.client.test_shared_client_url import overview_of_etcdctl
-from tests.e2e.clusters.test_equal_member_ids import try_both_roles
+from tests.e2e.client.overview import overview_of_etcdctl
+from tests.e2e.clusters.equal_ids import try_both_roles
 from tests.e2e.diverged_store import replace_in_store
-from tests.e2e.doctor.test_doctor import PATIENT, ctl_at, only
-from tests.e2e.doctor.test_doctor_advice import add_flags, flags_in, paste, restart, restore_member
+from tests.e2e.doctor.advice import add_flags, flags_in, paste, restart, restore_member
+from tests.e2e.doctor.reports import PATIENT, ctl_at, only
 from tests.support.certificates import Authority
 from tests.support.faults.slow_disk import changing_disk, set_sync_ms
 from tests.support.harness_cluster import STEADY_FLAG

@@ -20,7 +20,7 @@ from etcdkit import admin
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
 from etcdkit.throwaway.member import describe
-from tests.e2e.doctor.test_doctor import PATIENT, ctl_at, mend, only, report
+from tests.e2e.doctor.reports import PATIENT, ctl_at, mend, only, report
 from tests.support.faults.slow_disk import hanging_disk
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS

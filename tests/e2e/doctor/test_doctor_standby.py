@@ -13,7 +13,7 @@ import pytest
 from etcdkit.testing import EtcdServer
 from etcdkit.throwaway.ports import free_port
 from etcdkit.throwaway.target import Target
-from tests.e2e.doctor.test_doctor import PATIENT, ctl_at, is_complete, mend, only, report
+from tests.e2e.doctor.reports import PATIENT, ctl_at, is_complete, mend, only, report
 from tests.support.harness import start_etcd
 from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary

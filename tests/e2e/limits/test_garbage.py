@@ -16,7 +16,7 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb import v3election_pb2, v3lock_pb2
-from tests.e2e.limits.test_memory_budget import LIST, LIST_JSON, MIB, post
+from tests.e2e.limits.large_lists import LIST, LIST_JSON, MIB, post
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until

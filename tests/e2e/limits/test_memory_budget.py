@@ -14,6 +14,7 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
+from tests.e2e.limits.large_lists import LIST, LIST_JSON, MIB, post
 from tests.support.harness import start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
@@ -22,10 +23,7 @@ from tests.support.transport import wire
 
 pytestmark = pytest.mark.slow(order=4)
 
-MIB = 1 << 20
 RANGE = b"/etcdserverpb.KV/Range"
-LIST = pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString()
-LIST_JSON = b'{"key":"aw==","range_end":"bA=="}'
 STALLED = 'ended_streams_total{reason="stalled"}'
 
 
@@ -67,10 +65,6 @@ def hang(member, request):
     sock = socket.create_connection(("127.0.0.1", member.port))
     sock.sendall(request)
     return sock
-
-
-def post(path, body, length=0):
-    return b"POST %s HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n%s" % (path, length or len(body), body)
 
 
 GRPC_START = wire.PREFACE + wire.frame(wire.SETTINGS, 0, 0) + wire.headers(1, wire.request_fields(RANGE))

@@ -13,7 +13,7 @@ import pytest
 from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.watch.unsynced import STEP_BYTES_MAX
-from tests.e2e.member.test_range_stream import address_of, resident_bytes, stream_bytes_max
+from tests.e2e.member.measuring import address_of, resident_bytes, stream_bytes_max
 from tests.support.harness import EtcdProcess, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS

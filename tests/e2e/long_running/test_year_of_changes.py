@@ -18,7 +18,7 @@ import pytest
 
 from etcdkit import AsyncClient, Client, EtcdError
 from etcdkit.admin.archive.folder import list_archives
-from tests.e2e.archives.test_archives import metrics, restore
+from tests.e2e.archives.reading import metrics, restore
 from tests.e2e.long_running.changing_cluster import (
     ANY_MEMBER,
     CA,

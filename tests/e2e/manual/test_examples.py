@@ -22,7 +22,7 @@ from typing import Final
 import pytest
 
 from etcdkit import Client
-from tests.compat.v2.test_v2_keys_real import find_etcd34
+from tests.support.compat.etcd34 import find_etcd34
 from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd
 from tests.support.machine import need
 from tests.support.ours import ours_binary

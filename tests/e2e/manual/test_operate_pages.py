@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.manual.test_readme import ALONE
+from tests.e2e.manual.isolation import ALONE
 from tests.support.harness import clean_environment
 from tests.support.manual.console import read_dialogue, type_commands
 from tests.support.ours import ours_binary

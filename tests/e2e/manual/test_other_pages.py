@@ -6,7 +6,6 @@ the end of a line stands for anything. Numbers are not compared.
 
 from __future__ import annotations
 
-import re
 import subprocess
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -14,10 +13,11 @@ from typing import Final
 
 import pytest
 
-from tests.e2e.manual.test_readme import ALONE
+from tests.e2e.manual.isolation import ALONE
 from tests.support.harness import clean_environment
-from tests.support.manual.console import read_dialogue, type_commands
-from tests.support.manual.page_blocks import Block, blocks_without_test
+from tests.support.manual.console import type_commands
+from tests.support.manual.page_blocks import blocks_without_test
+from tests.support.manual.transcripts import is_like, read_commands
 from tests.support.ours import ours_binary
 from tests.support.reference import REPOSITORY
 
@@ -88,9 +88,6 @@ UNTIL: Final = {
 }
 INSTEAD: Final = {"--every=10m": "--every=1s", "2026-01-31T12:00Z": "$(date -u +%FT%T.%3NZ; archive_last)"}
 
-LOG_LINE: Final = re.compile(r'^(\{"level"|\d{4}-\d\d-\d\d[T ]).*\n', re.MULTILINE)
-# Times, sizes, revisions and ports.
-NUMBER: Final = re.compile(r"\d[\d.:TZ-]*( [kMG]?B)?")
 
 Terminal = Callable[[Sequence[str], Path], list[str]]
 
@@ -118,14 +115,6 @@ def test_a_page_can_be_typed(page: str, terminal: Terminal, tmp_path: Path) -> N
         assert is_like(answer, shown), f"{command}\n{answer}"
 
 
-def read_commands(block: Block) -> list[tuple[str, str]]:
-    """Return (command, what the page shows then)."""
-    if block.language == "python":
-        return [(f"python - <<'END'\n{block.text}END\n", "...")]
-    # Where there are no prompts, the page does not show what is printed.
-    return read_dialogue(block.text) or [(f"{line}\n", "...") for line in block.text.splitlines()]
-
-
 def as_typed(command: str) -> str:
     for text, other in INSTEAD.items():
         command = command.replace(text, other)
@@ -134,10 +123,3 @@ def as_typed(command: str) -> str:
             wait = f"until {{ {works}; }} >/dev/null 2>&1; do sleep 0.1; done; cat seen"
             return f"rm -f seen; {{ exec env {command}}} >seen 2>&1 &\n{wait}\n"  # with exec, `stop` reaches it
     return command
-
-
-def is_like(answer: str, shown: str) -> bool:
-    """Compare them as the top of this file says. Lines of a log, which pages do not show, may come between."""
-    seen, wanted = (NUMBER.sub("0", LOG_LINE.sub("", text)).strip() + "\n" for text in (answer, shown))
-    pattern = re.escape(wanted).replace(re.escape("...\n"), ".*")
-    return "failed: " not in answer and re.fullmatch(pattern, seen, re.DOTALL) is not None

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.e2e.manual.isolation import ALONE
 from tests.support.harness import clean_environment, start_etcd
 from tests.support.manual.console import read_dialogue, type_commands
 from tests.support.ours import ours_binary
@@ -51,8 +52,6 @@ def _blur(output: str) -> str:
     return ENDS_WITH_A_DURATION.sub("took = ...", output).rstrip("\n")
 
 
-# A network of its own, so that the pages' ports are free, and processes that end with their first.
-ALONE = ("unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "bash", "-c")
 # The steps of docs/operate/recovery.md for the members of docs/operate/cluster.md, which have --auto-join.
 RESTORE = r"""$ etcdctl --endpoints 127.0.0.1:22379 snapshot save backup.db 2>/dev/null
 Snapshot saved at backup.db

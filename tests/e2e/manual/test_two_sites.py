@@ -5,7 +5,7 @@ import shlex
 
 import pytest
 
-from tests.e2e.doctor.test_doctor import only
+from tests.e2e.doctor.reports import only
 from tests.e2e.manual.sites import ADDRESSES, FIRST_SITE, follow, open_machines, read_steps
 from tests.support.faults.slow_disk import slow_disk
 from tests.support.memory_limit import memory_limit

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 import socket
 import struct
 import subprocess
@@ -15,9 +14,10 @@ from typing import Final
 import pytest
 
 from etcdkit.base.errors import UNIMPLEMENTED, Compacted, EtcdError
-from etcdkit.base.host.memory_plan import VALUE_CACHE_BYTES, MemoryPlan
+from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
+from tests.e2e.member.measuring import address_of, resident_bytes, stream_bytes_max
 from tests.support.harness import EtcdProcess, clean_environment, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
@@ -48,22 +48,6 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
             for number in range(VALUES):
                 client.kv.put(b"k%04d" % number, b"%04d" % number + b"x" * VALUE_BYTES)
         yield running
-
-
-def resident_bytes(pid: int) -> int:
-    found = re.search(r"VmRSS:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
-    assert found is not None
-    return int(found[1]) * 1024
-
-
-def stream_bytes_max(plan):
-    """Return what stalled streams may cost: their pool, two thirds of the reserve, and the values that were read."""
-    return plan.pool_bytes["streams"] + 2 * plan.reserve_bytes // 3 + VALUE_CACHE_BYTES
-
-
-def address_of(server: EtcdProcess) -> tuple[str, int]:
-    host, port = server.endpoint.rsplit(":", 1)
-    return host, int(port)
 
 
 def read_to_the_end(stream: BlockingStream) -> pb.RangeResponse:

@@ -17,7 +17,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.server.datadir.record import RecordFile
-from tests.e2e.recovery.test_store_damage import FIRST, damage_file, flip_bit, overwrite_sector, shorten, swap_pages
+from tests.e2e.recovery.random_damage import FIRST, damage_file, flip_bit, overwrite_sector, shorten, swap_pages
 from tests.support.faults.repairs import (
     INSTALLED,
     REBUILT,

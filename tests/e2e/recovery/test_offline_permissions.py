@@ -7,9 +7,9 @@ import pytest
 from etcdkit.admin.archive.verify import verify_archive
 from etcdkit.cli.etcdutl.main import run as etcdutl
 from tests.support.harness import start_etcd
+from tests.support.other_user import USER, needs_root
 from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
-from tests.unit.base.disk.test_folders import USER, needs_root
 
 pytestmark = pytest.mark.slow
 

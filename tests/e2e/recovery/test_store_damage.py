@@ -17,7 +17,16 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.storage.bolt.reader import BoltReader
-from tests.e2e.damage import SECTOR_BYTES, cut_off_unused_space
+from tests.e2e.damage import cut_off_unused_space
+from tests.e2e.recovery.random_damage import (
+    FIRST,
+    damage_file,
+    flip_bit,
+    overwrite_sector,
+    pick_page,
+    shorten,
+    swap_pages,
+)
 from tests.support.faults.repairs import GATE_OFF
 from tests.support.harness import read_page, start_etcd
 from tests.support.harness_cluster import start_etcd_cluster
@@ -27,9 +36,7 @@ from tests.support.storage.stored import change_in_place
 
 pytestmark = pytest.mark.slow(order=5)
 
-FIRST = int(os.environ.get("ETCDKIT_DAMAGE_FIRST", "0"))
 TRIALS = int(os.environ.get("ETCDKIT_DAMAGE_TRIALS", "10"))
-PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
 ALL_KEYS = {"key": b"\0", "range_end": b"\0"}
 COMPACTED = 8
 
@@ -164,26 +171,6 @@ QUESTIONS = [ask_keys, ask_single_keys, ask_history, ask_leases_and_users, ask_h
 # -- damage: each changes the content of the file, and may use older copies of it
 
 
-def pick_page(rng, content):
-    start = rng.randrange(len(content) // PAGE_BYTES) * PAGE_BYTES
-    return slice(start, start + PAGE_BYTES)
-
-
-def flip_bit(rng, content, copies):
-    """Half of them hit the beginning of a page, where LMDB has its flags and offsets."""
-    content[pick_page(rng, content).start + rng.randrange(rng.choice([40, PAGE_BYTES]))] ^= 1 << rng.randrange(8)
-
-
-def overwrite_sector(rng, content, copies):
-    start = rng.randrange(len(content) // SECTOR_BYTES) * SECTOR_BYTES
-    content[start : start + SECTOR_BYTES] = rng.choice([bytes, bytes, rng.randbytes])(SECTOR_BYTES)
-
-
-def swap_pages(rng, content, copies):
-    one, other = pick_page(rng, content), pick_page(rng, content)
-    content[one], content[other] = content[other], content[one]
-
-
 def bring_back_page(rng, content, copies):
     while True:
         older = rng.choice(copies)
@@ -193,25 +180,7 @@ def bring_back_page(rng, content, copies):
             return
 
 
-def shorten(rng, content, copies):
-    del content[rng.randrange(len(content) + 1) :]
-
-
 DAMAGES = [flip_bit, overwrite_sector, swap_pages, bring_back_page, shorten]
-
-
-def damage_file(path, damage, rng, copies):
-    """Write only the pages that change: a running member may commit meanwhile."""
-    original = path.read_bytes()
-    content = bytearray(original)
-    for _ in range(rng.choice([1, 1, 3])):
-        damage(rng, content, copies)
-    with path.open("r+b") as file:
-        for at in range(0, len(content), PAGE_BYTES):
-            if content[at : at + PAGE_BYTES] != original[at : at + PAGE_BYTES]:
-                os.pwrite(file.fileno(), content[at : at + PAGE_BYTES], at)
-        if len(content) < len(original):
-            file.truncate(len(content))
 
 
 def make_template(folder):

@@ -18,14 +18,11 @@ from etcdkit.transport.http1.request_head import HttpAnswer
 from tests.support.certificates import Authority
 from tests.support.harness import free_port
 from tests.support.patience import PATIENCE_SECONDS
+from tests.unit.admin.plain_http import no_tls
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 
 NO_LIMITS = Limits(head=inf, whole=inf, dial=inf)
 BROKEN = "net/http: HTTP/1.x transport connection broken: "
-
-
-def no_tls(host: str) -> tuple[object, str]:
-    raise AssertionError(host)
 
 
 def fetch(url: str, limits: Limits = NO_LIMITS) -> HttpAnswer:

@@ -11,12 +11,11 @@ from etcdkit.cli.common.flags import FlagError, FlagSet
 from etcdkit.cli.common.tree import UnknownCommand, find
 from etcdkit.cli.etcdctl import table as ctl
 from etcdkit.cli.etcdutl import table as utl
-from tests.compat.etcdctl import test_etcdctl_cluster_real, test_etcdctl_lock_real, test_etcdctl_real
-from tests.compat.security import test_etcdctl_auth_real
-from tests.compat.storage import test_etcdutl_real
+from tests.support.command_lines import auth, cluster, etcdutl, keys, locks
 from tests.support.reference import REPOSITORY
+from tests.unit.cli.command_tree import walk
 
-CTL_TESTS = (test_etcdctl_real, test_etcdctl_auth_real, test_etcdctl_cluster_real, test_etcdctl_lock_real)
+CTL_LINES = (keys, auth, cluster, locks)
 
 # Commands without a table of lines.
 ELSEWHERE = {
@@ -54,22 +53,14 @@ ELSEWHERE = {
 }
 
 
-def walk(command, path=""):
-    """Yield the full names of all commands that do something."""
-    for child in command.children:
-        if child.module:
-            yield f"{path}{child.name}"
-        yield from walk(child, f"{path}{child.name} ")
-
-
 def test_the_page_names_every_command() -> None:
     named = set(re.findall(r"`([\w-]+)", (REPOSITORY / "docs/reference/cli.md").read_text()))
     assert {command.name for table in (ctl, utl) for command in table.ROOT.children} <= named
 
 
-@pytest.mark.parametrize(("table", "tests"), [(ctl, CTL_TESTS), (utl, [test_etcdutl_real])], ids=["etcdctl", "etcdutl"])
-def test_every_command_is_compared_or_explained(table, tests) -> None:
-    compared = {command_of(table, line) for module in tests for line in find_lines(module)}
+@pytest.mark.parametrize(("table", "modules"), [(ctl, CTL_LINES), (utl, [etcdutl])], ids=["etcdctl", "etcdutl"])
+def test_every_command_is_compared_or_explained(table, modules) -> None:
+    compared = {command_of(table, line) for module in modules for line in find_lines(module)}
     missing = {f"{table.ROOT.name} {name}" for name in walk(table.ROOT) if name not in compared}
     assert missing <= set(ELSEWHERE)
 
@@ -85,7 +76,7 @@ def command_of(table, line):
 
 
 def find_lines(module):
-    """Yield the command lines of a test's tables: texts, or named tuples with a `text`, alone or first in a tuple."""
+    """Yield the command lines of a module's tables: texts, or named tuples with a `text`, alone or first in a tuple."""
     for name, value in vars(module).items():
         if name.isupper() and isinstance(value, list):
             yield from map(text_of, value)

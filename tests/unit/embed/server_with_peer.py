@@ -16,7 +16,7 @@ from etcdkit.state.members import Member
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.request import proposal as kinds
 from tests.support.server.running_server import running_server
-from tests.unit.server.membership.test_peer_requests import Peer
+from tests.unit.server.membership.scripted_peer import Peer
 
 PEER_ID = 5
 

@@ -26,7 +26,7 @@ from tests.support.certificates import Authority
 from tests.support.event_loop import run
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.server.running_server import running_services
-from tests.unit.embed.test_services import served
+from tests.unit.embed.served_ports import served
 
 
 @pytest.mark.parametrize(("setting", "status"), [("loopback", 200), ("true", 200), ("false", 404)])

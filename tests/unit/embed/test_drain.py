@@ -14,7 +14,7 @@ from etcdkit.transport.grpc.client_call import NEVER_SENT_TEXT
 from tests.support.event_loop import run, until
 from tests.support.harness import free_port, read_page
 from tests.support.patience import PATIENCE_SECONDS
-from tests.unit.embed.test_etcd import PUT, RANGE, channel_to, running
+from tests.unit.embed.embedded import PUT, RANGE, channel_to, running
 
 pytestmark = pytest.mark.slow
 

@@ -9,8 +9,6 @@ import logging
 import os
 import socket
 import time
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -25,54 +23,15 @@ from etcdkit.embed.etcd import Etcd, serve
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import rpc_pb2
-from etcdkit.pb.rpc_pb2 import PutRequest, PutResponse, RangeRequest, RangeResponse, WatchCreateRequest
+from etcdkit.pb.rpc_pb2 import PutRequest, RangeRequest, RangeResponse, WatchCreateRequest
 from etcdkit.server.consensus.inline_sync import InlineSync
 from etcdkit.state.request import proposal as kinds
-from etcdkit.transport.grpc.channel import Channel
 from tests.support.event_loop import run, until
 from tests.support.founded import write_founding_log
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.server.running_server import make_config
+from tests.unit.embed.embedded import RANGE, channel_to, config_in, put, running
 from tests.unit.log_lines import Lines, logger_with
-
-PUT, RANGE = b"/etcdserverpb.KV/Put", b"/etcdserverpb.KV/Range"
-
-
-def config_in(directory: Path, **settings: Any) -> Any:
-    """Port 0: the kernel chooses."""
-    return make_config(
-        directory,
-        **{
-            "listen_client_urls": ("http://127.0.0.1:0",),
-            "advertise_client_urls": ("http://127.0.0.1:1",),
-            "listen_peer_urls": ("http://127.0.0.1:0",),
-            **settings,
-        },
-    )
-
-
-@asynccontextmanager
-async def running(directory: Path, **settings: Any) -> AsyncIterator[Etcd]:
-    etcd = Etcd(config_in(directory, **settings), silent_logger())
-    await etcd.start()
-    try:
-        yield etcd
-    finally:
-        await etcd.stop()
-
-
-@asynccontextmanager
-async def channel_to(endpoint: str) -> AsyncIterator[Channel]:
-    channel = Channel(endpoint, connect_timeout=PATIENCE_SECONDS)
-    try:
-        yield channel
-    finally:
-        channel.close()
-
-
-async def put(channel: Channel, key: bytes) -> PutResponse:
-    request = PutRequest(key=key, value=b"v")
-    return PutResponse.FromString(await channel.unary(PUT, request.SerializeToString(), PATIENCE_SECONDS))
 
 
 async def get_http(endpoint: str, path: str) -> bytes:

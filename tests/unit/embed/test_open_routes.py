@@ -23,7 +23,7 @@ from tests.support.event_loop import run
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.patient_client import patient_async_client
 from tests.support.server.running_server import running_services
-from tests.unit.embed.test_services import served
+from tests.unit.embed.served_ports import served
 
 pytestmark = pytest.mark.medium
 

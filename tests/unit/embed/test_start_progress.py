@@ -18,7 +18,7 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.bolt import import_bolt
 from tests.support.event_loop import run
 from tests.support.patience import wait_until
-from tests.unit.embed.test_etcd import config_in
+from tests.unit.embed.embedded import config_in
 from tests.unit.log_lines import Lines, logger_with
 
 pytestmark = pytest.mark.medium

@@ -15,7 +15,7 @@ from tests.support.certificates import SELF_SIGNED
 from tests.support.event_loop import run, until
 from tests.support.harness import free_port
 from tests.support.patience import PATIENCE_SECONDS
-from tests.unit.embed.test_etcd import RANGE, channel_to, running
+from tests.unit.embed.embedded import RANGE, channel_to, running
 
 pytestmark = pytest.mark.medium
 

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.event_loop import run
 from tests.support.server.running_server import running_services
-from tests.unit.embed.test_services import get, read, served
+from tests.unit.embed.served_ports import get, read, served
 
 
 def test_a_member_that_nobody_asks_by_http_builds_none(tmp_path: Path) -> None:

@@ -11,23 +11,11 @@ import pytest
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.discovery import SrvSettings, discover_endpoints
-from etcdkit.transport.srv import Dns, LookupFailed, SrvTarget
+from etcdkit.transport.srv import SrvTarget
 from tests.support.harness import free_port
 from tests.support.log_output import logger_to
 from tests.unit.proxy.behind import server
-
-
-class Records(Dns):
-    """Answers from a table; other names are unknown."""
-
-    def __init__(self, records: dict[str, list[SrvTarget]]) -> None:
-        super().__init__()
-        self._records = records
-
-    async def find_targets(self, name: str) -> list[SrvTarget]:
-        if name not in self._records:
-            raise LookupFailed(f"lookup {name}: no such host")
-        return self._records[name]
+from tests.unit.proxy.srv_records import Records
 
 
 def find(records: dict[str, list[SrvTarget]], log: Any = None, **settings: Any) -> list[str]:

@@ -238,3 +238,9 @@ class Network:
 
     def leaders(self) -> list[int]:
         return [member for member, peer in self.peers.items() if peer.is_leader]
+
+
+def reads_of(network: Network, member: int) -> list[tuple[int, bytes]]:
+    reads = [(state.index, state.context) for state in network.peers[member].reads]
+    network.peers[member].reads.clear()
+    return reads

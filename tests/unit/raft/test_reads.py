@@ -5,13 +5,7 @@ from __future__ import annotations
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.config import LEASE_BASED
 from etcdkit.raft.constants import MSG_HEARTBEAT, MSG_HEARTBEAT_RESP, MSG_READ_INDEX_RESP
-from tests.unit.raft.network import Network
-
-
-def reads_of(network: Network, member: int) -> list[tuple[int, bytes]]:
-    reads = [(state.index, state.context) for state in network.peers[member].reads]
-    network.peers[member].reads.clear()
-    return reads
+from tests.unit.raft.network import Network, reads_of
 
 
 def test_a_quorum_confirms_by_heartbeat() -> None:

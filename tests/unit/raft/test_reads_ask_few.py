@@ -4,8 +4,7 @@ import pytest
 
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_HEARTBEAT, MSG_HEARTBEAT_RESP, MSG_READ_INDEX, MSG_READ_INDEX_RESP
-from tests.unit.raft.network import Network
-from tests.unit.raft.test_reads import reads_of
+from tests.unit.raft.network import Network, reads_of
 
 
 def led_by_1(voters, learners=0):

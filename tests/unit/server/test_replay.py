@@ -24,7 +24,7 @@ from tests.support.event_loop import run, until
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.server.member_on_disk import open_member
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall
-from tests.unit.server.snapshot.test_send import FOLLOWER, HeldNetwork, Leader
+from tests.unit.server.snapshot.sending import FOLLOWER, HeldNetwork, Leader
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ import pytest
 from etcdkit.pb.raft_values import Entry
 from sim.world.clock import ProcessLoop, Schedule
 from sim.world.disk_queue import DiskQueue
-from tests.unit.sim.test_disk import entries_on, make_disk, make_wal
+from tests.unit.sim.disks import entries_on, make_disk, make_wal
 
 
 def make_queue(schedule: Schedule) -> DiskQueue:

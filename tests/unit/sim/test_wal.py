@@ -13,7 +13,7 @@ from sim.faults.planted import NO_FAULTS
 from sim.world.clock import ProcessKilled, as_any
 from sim.world.disk import SEGMENT_BYTES, fresh_disk
 from sim.world.wal import VirtualWal
-from tests.unit.sim.test_disk import entries_on, make_disk, make_wal
+from tests.unit.sim.disks import entries_on, make_disk, make_wal
 
 
 def test_the_real_encoder_refuses_nonsense() -> None:

@@ -12,7 +12,7 @@ from etcdkit.transport.grpc import UnaryMethod
 from etcdkit.transport.http1.server import HttpServer
 from tests.support.faults.floods import requests
 from tests.support.transport.pair import Wire
-from tests.unit.transport.test_turns import PATH, Served, opened_calls, slow, some
+from tests.unit.transport.served_turns import PATH, Served, opened_calls, slow, some
 
 CHUNKED_HEAD = b"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
 # On h2, even a few frames can use up a turn.

@@ -6,36 +6,28 @@ import gc
 import socket
 import sys
 import weakref
-from collections.abc import Callable
-from time import monotonic
 from typing import Any
 
 import pytest
 
-from etcdkit.base.errors import RESOURCE_EXHAUSTED
-from etcdkit.base.host.memory_plan import MemoryPlan
-from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, StreamMethod, UnaryMethod
 from etcdkit.transport.http2.server import Session, make_endpoint
 from tests.support.faults.floods import gzip_bombs, half_sent_uploads, huge_lengths, requests
 from tests.support.transport import wire
 from tests.support.transport.by_hand import ByHand
-from tests.support.transport.pair import IS_SERVER_ON_H2, ServerHooks, Wire
+from tests.support.transport.pair import IS_SERVER_ON_H2, Wire
+from tests.unit.transport.served_turns import (
+    PATH,
+    SLOW_SECONDS,
+    Clock,
+    Served,
+    opened_calls,
+    slow,
+    some,
+    spend,
+)
 
-PATH = b"/s/Unary"
-SLOW_SECONDS = 0.005  # longer than a turn
 TCP_NOTSENT_LOWAT = 25  # Python's socket module has no name for it.
-
-
-class Clock:
-    """The time of a session on h2, where a few frames could fill a turn of a busy machine. Each reading takes 10 us."""
-
-    seconds = 0.0
-
-    @classmethod
-    def read(cls):
-        cls.seconds += 10e-6
-        return cls.seconds
 
 
 @pytest.fixture(autouse=True)
@@ -45,18 +37,6 @@ def steady_clock(monkeypatch):
             monkeypatch.setattr(f"etcdkit.transport.http2.{module}.monotonic", Clock.read)
 
 
-def spend(seconds):
-    Clock.seconds += seconds
-    until = monotonic() + seconds
-    while monotonic() < until:
-        pass
-
-
-class Hooks(ServerHooks):
-    def inflate(self, call: Any, data: bytes) -> None:
-        call.fail(RESOURCE_EXHAUSTED, "a bomb")
-
-
 class SocketWire(Wire):
     def __init__(self, sock: socket.socket) -> None:
         super().__init__()
@@ -64,50 +44,6 @@ class SocketWire(Wire):
 
     def get_extra_info(self, name: str) -> Any:
         return self._sock if name == "socket" else super().get_extra_info(name)
-
-
-class Turns:
-    """An event loop of which every turn is a call."""
-
-    def __init__(self) -> None:
-        self.due: list[Callable[[], None]] = []
-
-    def call_soon(self, callback: Callable[[], None]) -> None:
-        self.due.append(callback)
-
-    def call_later(self, seconds: float, callback: Callable[[], None]) -> None:
-        """No deadlines here."""
-
-    def turn(self) -> None:
-        due, self.due = self.due, []
-        for callback in due:
-            callback()
-
-
-class Served:
-    """A session of a server whose turns are counted, fed by hand."""
-
-    def __init__(self, method: UnaryMethod | StreamMethod) -> None:
-        self.loop = Turns()
-        self.wire = Wire()
-        self.budget = Budget(MemoryPlan(256 << 20), self.loop.call_soon)
-        self.session = Session(make_endpoint(self.loop, budget=self.budget, methods={PATH: method}, hooks=Hooks()))
-        self.session.connection_made(self.wire)
-        self.session.data_received(wire.PREFACE + wire.frame(wire.SETTINGS, 0, 0))
-        self.loop.turn()
-
-
-def slow(handled: list[Any]) -> Callable[[Call], None]:
-    def handler(call: Call) -> None:
-        handled.append(call)
-        spend(SLOW_SECONDS)
-        call.respond(b"")
-
-    return handler
-
-
-def some(frames: Any, count: int) -> bytes:
-    return b"".join(next(frames) for _ in range(count))
 
 
 def test_calls_of_one_read_wait_for_the_next_turn_when_they_take_long() -> None:
@@ -141,10 +77,6 @@ def test_a_read_that_was_full_is_the_last_one_of_its_turn() -> None:
         served.loop.turn()
 
     assert served.wire.reading and served.session.alive
-
-
-def opened_calls(count):
-    return b"".join(wire.headers(1 + 2 * number, wire.request_fields(PATH)) for number in range(count))
 
 
 def test_a_turn_that_parses_the_rest_of_a_read_does_not_read_again():

@@ -14,10 +14,7 @@ from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
 from etcdkit.admin.backup.folder import replace_text
 from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics, publish_metrics, write_metrics
-
-
-def values_of(text: str) -> dict[str, float]:
-    return {name: float(value) for name, value in re.findall(r"(?m)^etcd_backup_(\w+) (\S+)$", text)}
+from tests.support.monitoring import values_of
 
 
 def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity
 from tests.support.event_loop import run
 from tests.support.server.running_server import running_services
-from tests.unit.embed.test_services import PORTS, served
+from tests.unit.embed.served_ports import PORTS, served
 
 
 async def no_metrics(member: rpc.Member) -> str:

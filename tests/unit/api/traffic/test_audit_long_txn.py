@@ -2,7 +2,7 @@
 
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.unit.api.traffic.test_audit import audited
+from tests.unit.api.traffic.audited import audited
 
 
 def nested(operations):

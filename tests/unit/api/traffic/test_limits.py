@@ -12,8 +12,8 @@ from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import health_pb2, v3lock_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.support.event_loop import run
+from tests.unit.api.traffic.audited import LOCK, audited, brief
 from tests.unit.api.traffic.member import running_member
-from tests.unit.api.traffic.test_audit import LOCK, audited, brief
 
 TOO_MANY = "etcdserver: too many requests"
 

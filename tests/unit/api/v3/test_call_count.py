@@ -13,7 +13,7 @@ from etcdkit.transport.grpc.call import Call, StreamHandler
 from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 from tests.support.event_loop import run, until
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.api.v3.test_local import Recorder, Streams, refuse
+from tests.unit.api.v3.local_calls import Recorder, Streams, refuse
 
 ORIGIN = FakeCall(metadata={b"client-api-version": b"3.5"})
 

@@ -12,45 +12,13 @@ from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 from tests.support.event_loop import run, until
 from tests.unit.api.v3.fake_call import FakeCall
+from tests.unit.api.v3.local_calls import Streams, refuse
 
 ORIGIN = FakeCall(metadata={b"token": b"me"})
 
 
-class Recorder:
-    """A stream's handler that notes what happens to it."""
-
-    def __init__(self, call: Call) -> None:
-        self.call = call
-        self.events: list[object] = []
-
-    def on_message(self, message: bytes, /) -> None:
-        self.events.append(message)
-
-    def on_end(self) -> None:
-        self.events.append("end")
-
-    def on_close(self, error: int, /) -> None:
-        self.events.append(error)
-
-    def on_drain(self) -> None:
-        self.events.append("drain")
-
-
-class Streams:
-    def __init__(self) -> None:
-        self.opened: list[Recorder] = []
-
-    def open(self, call: Call) -> Recorder:
-        self.opened.append(Recorder(call))
-        return self.opened[-1]
-
-
 def answer_with_token(call: Call) -> None:
     call.respond([call.message, call.metadata(b"token") or b"", call.peer.encode()])
-
-
-def refuse(call: Call) -> None:
-    call.fail(NoLeader.code, NoLeader.text)
 
 
 def methods(streams: Streams | None = None) -> LocalMethods:

@@ -23,7 +23,6 @@ from etcdkit.pb.rpc_pb2 import (
     HashResponse,
     MoveLeaderRequest,
     PutRequest,
-    PutResponse,
     SnapshotRequest,
     SnapshotResponse,
     StatusRequest,
@@ -33,16 +32,12 @@ from etcdkit.storage.backend.store_version import READERS_MAX
 from tests.support.event_loop import run, until
 from tests.support.server.running_server import config_of
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.api.v3.unary_call import Api, UnaryCall, open_api
+from tests.unit.api.v3.unary_call import Api, UnaryCall, open_api, put
 
 
 async def raise_alarm(api: Api, alarm: int, member_id: int = 7) -> AlarmResponse:
     request = AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=member_id, alarm=alarm)  # type: ignore[arg-type]
     return await api.ask(api.maintenance.alarm, request, AlarmResponse)
-
-
-async def put(api: Api, key: bytes = b"a", value: bytes = b"v") -> None:
-    await api.ask(api.kv.put, PutRequest(key=key, value=value), PutResponse)
 
 
 def test_status(tmp_path: Path) -> None:

@@ -11,8 +11,7 @@ from etcdkit.pb.rpc_pb2 import SnapshotResponse
 from tests.support.event_loop import run, until
 from tests.support.small_disk import MIB, small_disk
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.api.v3.test_maintenance import put
-from tests.unit.api.v3.unary_call import open_api
+from tests.unit.api.v3.unary_call import open_api, put
 
 pytestmark = pytest.mark.slow(order=3)
 

@@ -5,9 +5,8 @@ import pytest
 from etcdkit.api.v3.watch_grants import GRANTED_STEPS_MAX
 from tests.support.transport.by_hand import MIB, in_use
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.api.v3.test_watch import create, fill_all
-from tests.unit.api.v3.test_watch import server as server
-from tests.unit.api.v3.test_watch_large_revisions import count_events, delete_keys, put_keys
+from tests.unit.api.v3.large_revisions import count_events, delete_keys, put_keys
+from tests.unit.api.v3.watch_server import create, fill_all
 
 
 def grant_once(server, *requests):

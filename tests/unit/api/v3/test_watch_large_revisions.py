@@ -5,7 +5,6 @@ import tracemalloc
 
 import pytest
 
-from etcdkit.api.v3.local import LocalCall, WebOrigin
 from etcdkit.api.v3.watch_grants import GRANTED_STEPS_MAX
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.answer import SLICE_KVS
@@ -13,8 +12,8 @@ from etcdkit.state.watch.unsynced import MOMENT_TICKS
 from etcdkit.state.watch.watcher import SLOW_CLIENT_TICKS
 from tests.support.transport.by_hand import MIB, in_use
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.api.v3.test_watch import create, fill_all, hear
-from tests.unit.api.v3.test_watch import server as server
+from tests.unit.api.v3.large_revisions import count_events, delete_keys, make_gateway_call, put_keys
+from tests.unit.api.v3.watch_server import create, fill_all, hear
 
 pytestmark = pytest.mark.slow
 
@@ -22,22 +21,11 @@ pytestmark = pytest.mark.slow
 both_kinds = pytest.mark.parametrize("count", [16, SLICE_KVS + 1])
 
 
-def put_keys(server, count, total_mib):
-    for number in range(count):
-        server.put(b"a%d" % number, bytes(total_mib * MIB // count))
-
-
 def watch(server, *, room=100, range_end=b"b"):
     handler = server.open(FakeCall(room=room))
     handler.on_message(create(key=b"a", range_end=range_end, prev_kv=True))
     assert hear(handler.call)[0].created
     return handler
-
-
-def delete_keys(server):
-    server.store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=b"a", range_end=b"b"))
-    server.put(b"other")
-    server.turns.run()
 
 
 def leave_unread(server, mib):
@@ -50,10 +38,6 @@ def drain_after(server, handler, ticks):
     handler.call.room = 100
     handler.on_drain()
     server.turns.run()
-
-
-def count_events(handler):
-    return [len(response.events) for response in hear(handler.call)]
 
 
 @both_kinds
@@ -97,10 +81,6 @@ def test_a_watch_that_is_behind_waits_if_it_is_slow_or_memory_is_short(server, c
     unread.release()
     server.turns.run()
     assert count_events(handler) == [count] and not in_use(server.budget)
-
-
-async def make_gateway_call():
-    return LocalCall(b"", WebOrigin("gateway", "127.0.0.1:1", None))
 
 
 @both_kinds

@@ -18,8 +18,8 @@ from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.flow.budget import Budget
 from tests.support.transport.by_hand import MIB, in_use
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.api.v3.test_watch import Turns, cancel, create
-from tests.unit.api.v3.test_watch_large_revisions import make_gateway_call
+from tests.unit.api.v3.large_revisions import make_gateway_call
+from tests.unit.api.v3.watch_server import Turns, cancel, create
 from tests.unit.state.watch.fakes import FakeStore
 
 pytestmark = pytest.mark.slow

@@ -16,6 +16,7 @@ from etcdkit.api.v3.kv import KvApi
 from etcdkit.api.v3.lease import LeaseApi
 from etcdkit.api.v3.maintenance import MaintenanceApi
 from etcdkit.embed.grpc_methods import make_txn_precheck
+from etcdkit.pb.rpc_pb2 import PutRequest, PutResponse
 from etcdkit.server.server import Server
 from tests.support.event_loop import until
 from tests.support.server.running_server import running_server
@@ -135,3 +136,7 @@ class Api:
 async def open_api(directory: Path, *, elect: bool = True, **settings: Any) -> AsyncIterator[Api]:
     async with running_server(directory, elect=elect, **settings) as (server, grpc):
         yield Api(server, grpc.dispatcher)
+
+
+async def put(api: Api, key: bytes = b"a", value: bytes = b"v") -> None:
+    await api.ask(api.kv.put, PutRequest(key=key, value=value), PutResponse)

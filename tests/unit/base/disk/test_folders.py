@@ -5,9 +5,7 @@ import os
 import pytest
 
 from etcdkit.base.disk.folders import keeping_owner, removing_on_failure
-
-USER = 54321
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can change an owner")
+from tests.support.other_user import USER, needs_root
 
 
 def test_a_failure_keeps_older_files_and_the_work_of_others(tmp_path):

@@ -22,7 +22,7 @@ from etcdkit.state.v2store.requests import RequestV2
 from tests.support.event_loop import run, until
 from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.embed.test_etcd import PUT, RANGE, channel_to, config_in, put
+from tests.unit.embed.embedded import PUT, RANGE, channel_to, config_in, put
 
 
 def broken(*arguments, **keywords):

@@ -6,7 +6,7 @@ import pytest
 
 from etcdkit.cli.common.discovery import find_endpoints
 from etcdkit.transport.srv import LookupFailed, SrvTarget
-from tests.unit.proxy.test_discovery import Records
+from tests.unit.proxy.srv_records import Records
 
 DNS = Records(
     {

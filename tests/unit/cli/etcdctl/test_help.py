@@ -8,7 +8,7 @@ from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.common.tree import find
 from etcdkit.cli.etcdctl.help import usage_text
 from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of
-from tests.unit.cli.test_commands_doc import walk
+from tests.unit.cli.command_tree import walk
 
 PAGE = usage_text([ROOT])
 

@@ -9,10 +9,13 @@ import sys
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from math import inf
 from typing import NamedTuple
 
+from etcdkit.cli.etcdctl2.client import ClientV2
 from etcdkit.cli.etcdctl2.main import run
 from tests.support.patience import PATIENCE_SECONDS
+from tests.unit.admin.plain_http import no_tls
 
 
 def answer(record: object, status: int = 200, **headers: str) -> bytes:
@@ -88,3 +91,7 @@ def etcdctl2(
         return Outcome(code, out.getvalue().decode(), err.getvalue().decode())
     finally:
         sys.stdin, sys.stdout, sys.stderr = streams
+
+
+def client(*endpoints: str, credentials: tuple[str, str] | None = None) -> ClientV2:
+    return ClientV2(endpoints, credentials=credentials, request_seconds=0, dial_seconds=inf, tls=no_tls)  # type: ignore[arg-type]

@@ -8,8 +8,7 @@ import pytest
 
 from etcdkit.cli.etcdctl2.auth import RolePaths, V2AuthClient
 from etcdkit.cli.etcdctl2.client import ClientError
-from tests.unit.cli.etcdctl2.fake_member import answer, member_with
-from tests.unit.cli.etcdctl2.test_client import client
+from tests.unit.cli.etcdctl2.fake_member import answer, client, member_with
 
 ROLE = {"role": "r", "permissions": {"kv": {"read": ["/a"], "write": None}}}
 

@@ -3,24 +3,18 @@
 from __future__ import annotations
 
 import socket
-from math import inf
 from time import monotonic
 
 import pytest
 
-from etcdkit.cli.etcdctl2.client import ClientError, ClientV2, ClusterUnavailable, CommandTimedOut, V2ClientRequest
+from etcdkit.cli.etcdctl2.client import ClientError, ClusterUnavailable, CommandTimedOut, V2ClientRequest
 from tests.support.harness import free_port
 from tests.support.patience import PATIENCE_SECONDS
-from tests.unit.admin.test_http import no_tls
-from tests.unit.cli.etcdctl2.fake_member import answer, member_with
+from tests.unit.cli.etcdctl2.fake_member import answer, client, member_with
 
 DEAD = "http://127.0.0.1:1"
 REFUSED = "dial tcp 127.0.0.1:1: connect: connection refused"
 GET = V2ClientRequest("GET", "/v2/keys/a b", {"x": "1", "a": "&"})
-
-
-def client(*endpoints: str, credentials: tuple[str, str] | None = None) -> ClientV2:
-    return ClientV2(endpoints, credentials=credentials, request_seconds=0, dial_seconds=inf, tls=no_tls)  # type: ignore[arg-type]
 
 
 def test_requests_are_escaped_and_signed() -> None:

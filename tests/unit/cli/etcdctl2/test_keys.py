@@ -8,8 +8,7 @@ import pytest
 
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.keys import EMPTY_BODY, INVALID_JSON, EventPoller, Keys, clean_path
-from tests.unit.cli.etcdctl2.fake_member import answer, member_with
-from tests.unit.cli.etcdctl2.test_client import client
+from tests.unit.cli.etcdctl2.fake_member import answer, client, member_with
 
 
 def node(key: str = "/x", index: int = 3) -> dict[str, object]:

@@ -9,8 +9,7 @@ import pytest
 from etcdkit.base.go.urls import UrlError
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.members import ListedMember, V2MembersClient
-from tests.unit.cli.etcdctl2.fake_member import answer, member_with
-from tests.unit.cli.etcdctl2.test_client import client
+from tests.unit.cli.etcdctl2.fake_member import answer, client, member_with
 
 RECORD = {"id": "a1", "name": "n", "peerURLs": ["http://p:1"], "clientURLs": ["http://c:1", "http://d:1"]}
 

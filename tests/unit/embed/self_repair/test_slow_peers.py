@@ -22,7 +22,7 @@ from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.transport.http1.fetch import HttpAnswer
 from tests.support.event_loop import run
 from tests.support.patience import until
-from tests.unit.embed.test_peer_api import open_peer_port
+from tests.unit.embed.peer_port import open_peer_port
 from tests.unit.virtual_time import run_virtually
 
 OWN, PEER = Member(id=1, peer_urls=("http://own",)), Member(id=2, peer_urls=("http://peer",))

@@ -8,8 +8,8 @@ from etcdkit.base.errors import UNKNOWN, EtcdError, PermissionDenied
 from etcdkit.client.rpc.method import KV_RANGE
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 from tests.support.patience import PATIENCE_SECONDS
+from tests.unit.proxy.grpc.running_proxy import make_settings, running
 from tests.unit.proxy.grpc.scripted_member import scripted_member
-from tests.unit.proxy.grpc.test_run import make_settings, running
 
 HEALTHY = 200, b'{"health":"true","reason":""}'
 

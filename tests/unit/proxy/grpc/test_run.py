@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
@@ -16,45 +14,13 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.proxy.discovery import SrvSettings
-from etcdkit.proxy.grpc.run import GrpcProxySettings, run_grpc_proxy
-from etcdkit.transport.grpc.server import ServerLimits
+from etcdkit.proxy.grpc.run import run_grpc_proxy
 from etcdkit.transport.tls import Credentials, TlsSettings
 from tests.support.certificates import Authority, Pair
 from tests.support.harness import free_port, read_page
 from tests.support.patience import PATIENCE_SECONDS, until, wait_until
-from tests.unit.proxy.grpc.scripted_member import LIMITS, UNARY, scripted_member
-
-
-def make_settings(**changed: Any) -> GrpcProxySettings:
-    settings: dict[str, Any] = {
-        "listen_address": f"127.0.0.1:{free_port()}",
-        "metrics_address": "",
-        "has_pprof": False,
-        "endpoints": ["127.0.0.1:1"],
-        "srv": SrvSettings(),
-        "sync_seconds": 0.0,
-        "member_tls": TlsSettings(),
-        "member_limits": LIMITS,
-        "client_tls": TlsSettings(),
-        "self_signed": None,
-        "client_limits": ServerLimits(),
-        "namespace": "",
-        "advertise_address": "",
-        "resolver_prefix": "",
-        "resolver_ttl_seconds": 0,
-    }
-    return GrpcProxySettings(**{**settings, **changed})
-
-
-@asynccontextmanager
-async def running(settings: GrpcProxySettings) -> AsyncIterator[None]:
-    proxy = asyncio.create_task(run_grpc_proxy(settings, silent_logger()))
-    try:
-        yield
-    finally:
-        proxy.cancel()
-        await asyncio.gather(proxy, return_exceptions=True)
+from tests.unit.proxy.grpc.running_proxy import make_settings, running
+from tests.unit.proxy.grpc.scripted_member import UNARY, scripted_member
 
 
 def test_tls_on_both_sides(tmp_path: Path) -> None:

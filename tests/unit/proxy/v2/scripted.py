@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, closing, contextmanager
 from typing import Final
+
+from etcdkit.base.log import silent_logger
+from etcdkit.proxy.v2.upstream import Upstream, UpstreamTimeouts
+from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 
 HELLO: Final = b"HTTP/1.1 200 OK\r\nX-Etcd-Index: 7\r\nContent-Length: 5\r\n\r\nhello"
 
@@ -46,3 +50,10 @@ async def scripted(*answers: bytes) -> AsyncIterator[Scripted]:
         yield member
     finally:
         server.close()
+
+
+@contextmanager
+def open_upstream(read_seconds: float | None = None) -> Iterator[Upstream]:
+    tls = TlsClient(Credentials(TlsSettings(), silent_logger()), loop=asyncio.get_running_loop())
+    with closing(Upstream(tls, UpstreamTimeouts(dial=None, write=None, read=read_seconds))) as upstream:
+        yield upstream

@@ -13,8 +13,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.proxy.v2.app import V2Proxy
 from etcdkit.proxy.v2.director import Director
 from tests.support.patience import PATIENCE_SECONDS
-from tests.unit.proxy.v2.scripted import HELLO, Scripted, scripted
-from tests.unit.proxy.v2.test_upstream import open_upstream
+from tests.unit.proxy.v2.scripted import HELLO, Scripted, open_upstream, scripted
 
 CUT_OFF = b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhello..."
 

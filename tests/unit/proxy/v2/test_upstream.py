@@ -3,26 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
 
-from etcdkit.base.log import silent_logger
-from etcdkit.proxy.v2.upstream import NotSent, ProxiedRequest, Upstream, UpstreamTimeouts
-from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
+from etcdkit.proxy.v2.upstream import NotSent, ProxiedRequest, Upstream
 from tests.support.harness import free_port
-from tests.unit.proxy.v2.scripted import HELLO, scripted
+from tests.unit.proxy.v2.scripted import HELLO, open_upstream, scripted
 
 GET = ProxiedRequest(method="GET", target=b"/v2/keys/a?wait=true", headers=[(b"host", b"h")], body=b"")
-
-
-@contextmanager
-def open_upstream(read_seconds: float | None = None) -> Iterator[Upstream]:
-    tls = TlsClient(Credentials(TlsSettings(), silent_logger()), loop=asyncio.get_running_loop())
-    with closing(Upstream(tls, UpstreamTimeouts(dial=None, write=None, read=read_seconds))) as upstream:
-        yield upstream
 
 
 async def ask(upstream: Upstream, url: str) -> tuple[int, bytes]:

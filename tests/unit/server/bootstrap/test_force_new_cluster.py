@@ -7,15 +7,15 @@ import pytest
 from etcdkit.base.invariant import LogRefused
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, HardState, Snapshot
-from etcdkit.server.bootstrap.force_new_cluster import PLACEHOLDER_URLS, force_new_cluster
+from etcdkit.server.bootstrap.force_new_cluster import PLACEHOLDER_URLS
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change, promote_change, remove_change
 from etcdkit.state.members.membership import conf_state_of, make_v2store
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal, WalSnapshot
 from etcdkit.storage.wal.stored_entries import StoredEntries
+from tests.support.server.forcing import force_recovered
 
 ME, OTHER, THIRD, LEARNER = 5, 3, 9, 7
 PUT = None
@@ -35,11 +35,6 @@ MARKED_REMOVALS = [
     for each in (OTHER, THIRD)
 ]
 ADD_ME = add_change(Member(id=ME, peer_urls=PLACEHOLDER_URLS))
-
-
-def force_recovered(recovered, folder):
-    with closing(Backend.open(folder)) as backend:
-        force_new_cluster(recovered, recovered.make_membership(V2Store(), backend, learners_max=1))
 
 
 @pytest.fixture

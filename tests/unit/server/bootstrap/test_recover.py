@@ -20,8 +20,8 @@ from etcdkit.state.members import Member as ClusterMember
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal
 from tests.support.event_loop import run
+from tests.support.server.forcing import force_recovered
 from tests.support.server.member_on_disk import IDENTITY, open_member
-from tests.unit.server.bootstrap.test_force_new_cluster import force_recovered
 
 MEMBER_ID = compute_member_id(IDENTITY.initial_advertise_peer_urls, IDENTITY.initial_cluster_token)
 

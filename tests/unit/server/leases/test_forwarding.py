@@ -21,7 +21,7 @@ from etcdkit.transport.http1.client import IdleConnections
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
 from tests.support.event_loop import run
-from tests.unit.server.leases.test_renewer import BRIEF_SECONDS, LONG_SECONDS, View
+from tests.unit.server.leases.doubles import BRIEF_SECONDS, LONG_SECONDS, View
 
 RENEWED = LeaseKeepAliveResponse(ID=7, TTL=60).SerializeToString()
 

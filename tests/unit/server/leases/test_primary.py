@@ -24,8 +24,8 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend import Backend
 from tests.support.event_loop import run, until
 from tests.support.storage.machine import open_machine
-from tests.unit.server.leases.test_renewer import View, make_primary
-from tests.unit.state.mvcc.test_deletion import KEYS, fill
+from tests.unit.server.leases.doubles import View, make_primary
+from tests.unit.state.mvcc.many_keys import KEYS, fill
 
 
 async def confirmed() -> None:

@@ -16,41 +16,16 @@ from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb.rpc_pb2 import LeaseTimeToLiveRequest, LeaseTimeToLiveResponse
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.batch_format import BATCH_LEASES_MAX, NOT_RENEWED
-from etcdkit.server.leases.checkpoints import Checkpoints
 from etcdkit.server.leases.forwarding import LeaderIsHere, LeaseForwarding
 from etcdkit.server.leases.leadership_check import LeadershipCheck
-from etcdkit.server.leases.primary import LeasePrimary
 from etcdkit.server.leases.renewer import ForwardingRenewer
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.storage.backend import Backend
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
 from tests.support.event_loop import run, until
+from tests.unit.server.leases.doubles import BRIEF_SECONDS, LONG_SECONDS, View, make_primary
 from tests.unit.transport.dead_address import dropping
-
-BRIEF_SECONDS = 0.3
-LONG_SECONDS = 15.0
-
-
-def make_primary(lessor, leadership_check, apply_wait, clock):
-    """For leases without checkpoints: nothing can be proposed."""
-    checkpoints = Checkpoints(lessor, propose=None, clock=clock, tasks=None)
-    return LeasePrimary(lessor, leadership_check, apply_wait, checkpoints, clock)
-
-
-class View:
-    """Who leads is what the test says."""
-
-    def __init__(self) -> None:
-        self.is_leader = False
-        self.leader_id = 0
-        self.urls: list[str] = []
-        self.term = 5
-        self.committed_index = 0
-        self.applied_index = 0
-
-    def leader_peer_urls(self) -> list[str]:
-        return self.urls
 
 
 class DistantLeases:

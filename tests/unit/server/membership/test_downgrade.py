@@ -3,49 +3,22 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from etcdkit.base.errors import (
     ClusterVersionUnavailable,
     DowngradeInProcess,
-    EtcdError,
     InvalidDowngradeTargetVersion,
     NoInflightDowngrade,
     Timeout,
     WrongDowngradeVersionFormat,
 )
 from etcdkit.server.membership.downgrade import Downgrades, parse_target
-from etcdkit.state.apply.membership import apply_request
-from etcdkit.state.request import proposal as kinds
-from etcdkit.state.request.auth_info import AuthInfo
 from tests.support.event_loop import run
 from tests.unit.log_lines import Lines, logger_with
-from tests.unit.server.membership.cluster_double import ClusterDouble, open_cluster
-
-
-class Log:
-    """What is proposed is applied at once; what others have decided is known after a read only."""
-
-    def __init__(self, cluster: ClusterDouble) -> None:
-        self.cluster = cluster
-        self.proposed: list[tuple[bool, bytes]] = []
-        self.decided_elsewhere = ""
-        self.failure: EtcdError | None = None
-
-    async def wait_linearizable(self) -> object:
-        if self.failure is not None:
-            raise self.failure
-        if self.decided_elsewhere:
-            self.cluster.membership.set_downgrade(self.decided_elsewhere, mirror=True)
-        return None
-
-    async def call(self, kind: int, request: Any, auth_info: AuthInfo | None = None) -> object:
-        self.proposed.append((request.enabled, request.ver))
-        apply_request(self.cluster.membership, kind, request, mirror=True)
-        assert kind == kinds.DOWNGRADE_INFO_SET
-        return None
+from tests.unit.server.membership.applied_log import Log
+from tests.unit.server.membership.cluster_double import open_cluster
 
 
 @pytest.mark.parametrize(

@@ -13,8 +13,8 @@ from etcdkit.server.membership.downgrade_monitor import DowngradeMonitor
 from etcdkit.state.members import Member
 from tests.support.event_loop import run
 from tests.unit.log_lines import Lines, logger_with
+from tests.unit.server.membership.applied_log import Log
 from tests.unit.server.membership.cluster_double import ClusterDouble, learner, open_cluster, voter
-from tests.unit.server.membership.test_downgrade import Log
 
 MEMBERS = [voter(1), voter(2), learner(3)]
 

@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Callable
 
 import pytest
-from starlette.applications import Starlette
-from starlette.requests import Request
 from starlette.responses import Response
-from starlette.routing import Route
 
 from etcdkit.base.errors import (
     ClusterIDMismatch,
@@ -33,38 +29,14 @@ from etcdkit.server.membership.peer_requests import (
 )
 from etcdkit.state.members import Member
 from etcdkit.transport.http1.fetch import fetch
-from etcdkit.transport.http1.server import HttpServer
 from tests.support.event_loop import run
-from tests.unit.server.leases.test_renewer import BRIEF_SECONDS, LONG_SECONDS, View
+from tests.unit.server.leases.doubles import BRIEF_SECONDS, LONG_SECONDS, View
+from tests.unit.server.membership.scripted_peer import Peer
 from tests.unit.transport.dead_address import dropping
 
 NOBODY_THERE = "http://127.0.0.1:1"
 HASH_BODY = b'{"header":{"revision":5},"hash":3266198287,"compact_revision":-1}'
 HASH = HashAnswer(hash=3266198287, compact_revision=-1, revision=5)
-
-
-class Peer:
-    """A member that always gives the same answer."""
-
-    def __init__(self, answer: Response) -> None:
-        self.answer = answer
-        self.requests: list[tuple[str, str, dict[str, str], bytes]] = []
-
-    async def handle(self, request: Request) -> Response:
-        self.requests.append((request.method, request.url.path, dict(request.headers), await request.body()))
-        return self.answer
-
-    @asynccontextmanager
-    async def serve(self) -> AsyncIterator[str]:
-        loop = asyncio.get_running_loop()
-        http = HttpServer(Starlette(routes=[Route("/{path:path}", self.handle, methods=["GET", "POST"])]), loop=loop)
-        server = await loop.create_server(http.connection, "127.0.0.1", 0)
-        try:
-            yield f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        finally:
-            server.close()
-            http.abort()
-            await server.wait_closed()
 
 
 class Members:

@@ -18,8 +18,9 @@ from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members.roster import Roster
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal
+from tests.support.server.short_log import entry
 from tests.support.storage.stored import change_in_place, open_migrated, open_without_checksums
-from tests.unit.server.repair.test_log_replay import add_member, entry, v2
+from tests.unit.server.repair.log_entries import add_member, v2
 
 LEARNERS = [
     add_member(1, 1),

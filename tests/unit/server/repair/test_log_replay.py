@@ -4,28 +4,15 @@ from contextlib import closing
 
 import pytest
 
-from etcdkit.pb import raft_pb2, rpc_pb2
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Snapshot
+from etcdkit.pb import rpc_pb2
+from etcdkit.pb.raft_values import Entry, Snapshot
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, replay_v2
 from etcdkit.state.apply.past_learners import find_past_learners
-from etcdkit.state.members import Member
 from etcdkit.state.members.roster import Roster
-from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.backend import Backend
 from tests.support.server.short_log import entry
 from tests.support.storage.store_on_disk import index_of
-
-
-def add_member(index, member_id, *, is_learner=False):
-    member = Member(id=member_id, peer_urls=(f"http://127.0.0.1:{member_id}",), is_learner=is_learner)
-    kind = raft_pb2.ConfChangeAddLearnerNode if is_learner else raft_pb2.ConfChangeAddNode
-    change = raft_pb2.ConfChange(type=kind, node_id=member_id, context=member.to_json().encode())
-    return Entry(1, index, ENTRY_CONF_CHANGE, change.SerializeToString())
-
-
-def v2(index, method, path, value=""):
-    return Entry(1, index, data=RequestV2(method, path, value).encode(index))
-
+from tests.unit.server.repair.log_entries import add_member, v2
 
 ENTRIES = [
     add_member(1, 0x1F),

@@ -27,7 +27,7 @@ from tests.support.server.short_log import (
     zero_page,
 )
 from tests.support.storage.stored import change_in_place, import_bolt, open_migrated, open_without_checksums
-from tests.unit.server.repair.test_log_replay import add_member, v2
+from tests.unit.server.repair.log_entries import add_member, v2
 
 
 def test_lost_records_come_back_as_they_were(tmp_path):

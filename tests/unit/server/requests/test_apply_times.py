@@ -15,11 +15,7 @@ from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import InternalEncoder
 from tests.unit.log_lines import Lines, logger_with
-
-
-class Last:
-    applied_kind = kinds.PUT
-    applied_method = ""
+from tests.unit.server.requests.last_applied import Last
 
 
 def test_each_kind_and_outcome_has_a_child_of_its_own() -> None:

@@ -19,7 +19,7 @@ from etcdkit.state.mvcc.range_query import encode_tail
 from etcdkit.state.mvcc.txn_plan import read_all
 from etcdkit.state.request import proposal as kinds
 from tests.unit.log_lines import Lines, logger_with
-from tests.unit.server.requests.test_apply_times import Last
+from tests.unit.server.requests.last_applied import Last
 
 
 def test_each_read_that_was_answered() -> None:

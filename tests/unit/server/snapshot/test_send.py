@@ -4,19 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import resource
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from etcdkit.base.log import silent_logger
 from etcdkit.pb import rpc_pb2
-from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
-from etcdkit.raft.constants import MSG_APP_RESP, MSG_SNAP
-from etcdkit.server.snapshot.export_stream import ExportStream
-from etcdkit.server.snapshot.send import CATCH_UP_SECONDS, RETRY_SECONDS, SnapshotSender
+from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
+from etcdkit.raft.constants import MSG_APP_RESP
+from etcdkit.server.snapshot.send import CATCH_UP_SECONDS, RETRY_SECONDS
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change
 from etcdkit.state.request import proposal as kinds
@@ -27,78 +25,13 @@ from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, Task
 from etcdkit.storage.schema import buckets
 from tests.support.event_loop import run, until
-from tests.support.server.member_on_disk import MemberOnDisk, RecordingNetwork, open_member
+from tests.support.server.member_on_disk import MemberOnDisk, open_member
 from tests.support.storage.stored import read_consistent_index
+from tests.unit.server.snapshot.sending import FOLLOWER, HeldNetwork, Leader
 
 pytestmark = pytest.mark.slow
 
-FOLLOWER = Member(id=0xF0, peer_urls=("http://127.0.0.1:23499",), is_learner=True)
 SENDS_AT_ONCE_MAX = AT_ONCE_MAX[Task.FOLLOWER_SNAPSHOT]
-
-
-class HeldNetwork(RecordingNetwork):
-    """Holds the snapshots that it is given. Each takes until the test calls its function in `done`."""
-
-    def __init__(self, **kwargs: Any) -> None:
-        super().__init__(**kwargs)
-        self.carried: list[tuple[Message, ExportStream]] = []
-        self.done: list[Callable[[bool], None]] = []
-        self.is_connected = True
-
-    def reads_native(self, member_id: int) -> bool:
-        return False
-
-    def active_since(self, member_id: int) -> float | None:
-        return 0.0 if self.is_connected else None
-
-    def send_snapshot(
-        self, message: Message, database: ExportStream, on_done: Callable[[bool], None] | None = None
-    ) -> None:
-        assert on_done is not None
-        self.carried.append((message, database))
-        self.done.append(on_done)
-
-
-class Leader:
-    """A leader with a learner, and the snapshots that it sends."""
-
-    def __init__(self, member: MemberOnDisk) -> None:
-        assert isinstance(member.network, HeldNetwork)
-        self.member, self.network = member, member.network
-        self.failed: list[int] = []
-        self.now = 0.0
-        self.sender = SnapshotSender(
-            backend=member.backend,
-            schedule=member.schedule,
-            v2store=member.state.v2store,
-            raft=member.raft,
-            replay=member.replay,
-            transport=self.network,
-            report_failure=self.failed.append,
-            clock=lambda: self.now,
-            log=silent_logger(),
-        )
-        self.tasks: list[asyncio.Task[None]] = []
-
-    def message(self) -> Message:
-        """Return the message of raft: it has the snapshot of the log in memory, which is old."""
-        member = self.member
-        message = Message(MSG_SNAP, FOLLOWER.id, member.member_id, member.raft.term)
-        message.snapshot = Snapshot(b"old", 1, 1, member.raft.conf_state)
-        return message
-
-    def begin(self) -> asyncio.Task[None]:
-        task = asyncio.ensure_future(self.sender.send(self.message()))
-        self.tasks.append(task)
-        return task
-
-    async def wait_carried(self, count: int) -> None:
-        await until(lambda: len(self.network.carried) >= count)
-
-    def children(self) -> list[Any]:
-        """Return the running processes of exports."""
-        started = [job._child.process for job in self.member.backend._jobs._jobs if job._child is not None]
-        return [child for child in started if child.returncode is None]
 
 
 @asynccontextmanager

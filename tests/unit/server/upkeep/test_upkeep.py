@@ -16,7 +16,7 @@ from etcdkit.state.request import proposal as kinds
 from tests.support.event_loop import run, until
 from tests.support.server.running_server import running_server
 from tests.unit.embed.server_with_peer import PEER_ID, hash_response, server_with_peer
-from tests.unit.server.membership.test_peer_requests import Peer
+from tests.unit.server.membership.scripted_peer import Peer
 
 
 def is_accused(server: Server, member_id: int) -> bool:

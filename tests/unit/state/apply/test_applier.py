@@ -44,6 +44,7 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.schema import buckets, meta
 from tests.support.storage.machine import MEMBER, Machine, open_machine, open_machine_unclosed
+from tests.unit.state.apply.results import error_of, put
 
 
 def alarm(action: int, kind: int, member: int = 7) -> AlarmRequest:
@@ -52,10 +53,6 @@ def alarm(action: int, kind: int, member: int = 7) -> AlarmRequest:
 
 def activate(kind: int, member: int = 7) -> AlarmRequest:
     return alarm(AlarmRequest.ACTIVATE, kind, member)
-
-
-def put(key: bytes = b"a", **fields: Any) -> PutRequest:
-    return PutRequest(key=key, value=b"v", **fields)
 
 
 def put_txn(*keys: bytes) -> TxnRequest:
@@ -68,11 +65,6 @@ READ_TXN = TxnRequest(success=[RequestOp(request_range=RangeRequest(key=b"a"))])
 def body_of(result: Result) -> bytes:
     assert isinstance(result, Answer), result
     return result.body
-
-
-def error_of(result: Result) -> type:
-    assert isinstance(result, EtcdError), result
-    return type(result)
 
 
 # -- entries

@@ -13,7 +13,7 @@ from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, Snapshot
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
 from tests.support.storage.machine import FIRST_REQUEST_ID, Machine, open_machine
-from tests.unit.state.apply.test_applier import error_of, put
+from tests.unit.state.apply.results import error_of, put
 
 
 def long_txn(*more: pb.RequestOp) -> pb.TxnRequest:

@@ -10,10 +10,10 @@ import pytest
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
-from tests.support.storage.machine import Machine, open_machine
+from tests.support.storage.machine import open_machine
 from tests.support.storage.store_on_disk import apply_txn, read, record_changes
+from tests.unit.state.mvcc.many_keys import KEYS, fill
 
-KEYS = [b"%05d" % number for number in range(2500)]
 pytestmark = pytest.mark.parametrize(
     ("kind", "deletion"),
     [
@@ -21,12 +21,6 @@ pytestmark = pytest.mark.parametrize(
         (kinds.LEASE_REVOKE, pb.LeaseRevokeRequest(ID=7)),
     ],
 )
-
-
-def fill(machine: Machine) -> None:
-    machine.apply(kinds.LEASE_GRANT, pb.LeaseGrantRequest(ID=7, TTL=60))
-    puts = [pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"v", lease=7)) for key in KEYS]
-    machine.apply(kinds.TXN, pb.TxnRequest(success=puts))
 
 
 def look(store: Store) -> list[object]:

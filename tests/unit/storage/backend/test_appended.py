@@ -14,7 +14,7 @@ from etcdkit.storage.backend.buffer import Table
 from etcdkit.storage.backend.commit import _COMMITTING
 from etcdkit.storage.schema.buckets import KEY, LEASE
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.unit.storage.backend.test_backend import commit_by_polling
+from tests.unit.storage.backend.committing import commit_by_polling
 
 STEPS = 60
 

@@ -16,6 +16,7 @@ from etcdkit.storage.backend.committer import CONGESTED_BYTES
 from etcdkit.storage.backend.long_keys import PREFIX
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import encode_revision
+from tests.unit.storage.backend.committing import commit_by_polling
 
 
 @pytest.fixture
@@ -23,14 +24,6 @@ def backend(tmp_path: Path) -> Iterator[Backend]:
     opened = Backend.open(tmp_path)
     yield opened
     opened.close()
-
-
-def commit_by_polling(backend: Backend, now: float = 0.0) -> None:
-    """Drive the commit as an event loop would, until what was ended so far is on disk."""
-    target = backend.consistent_index
-    backend.commit_soon()
-    while backend.committed_index != target:
-        backend.poll(now)
 
 
 def test_a_new_store_is_empty(backend: Backend) -> None:

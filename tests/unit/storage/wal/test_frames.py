@@ -11,7 +11,7 @@ from etcdkit.storage.wal.frames import Frame, read_frame
 from etcdkit.storage.wal.record import ENTRY, LAST_OF_WRITE
 from etcdkit.storage.wal.segment import SECTOR_BYTES
 from tests.support.storage.logs import BuiltLog, build_log, read_bytes, without_marks
-from tests.unit.storage.wal.test_segment import is_refused
+from tests.unit.storage.wal.refusal import is_refused
 
 ACKNOWLEDGED = 3
 BATCH = 30

@@ -14,6 +14,7 @@ from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.state.request.proposal import PUT, InternalEncoder
 from etcdkit.storage.wal.segment import SECTOR_BYTES, Segment
 from tests.support.storage.logs import BuiltLog, build_log, read_bytes
+from tests.unit.storage.wal.refusal import is_refused
 
 SIXTEEN_KIB = 16 * 1024
 
@@ -22,14 +23,6 @@ def assert_says(data: bytes | bytearray, entries: list[Entry], state: HardState)
     contents = read_bytes(data).contents
     assert contents.entries == entries
     assert contents.hard_state == state
-
-
-def is_refused(data: bytes | bytearray) -> bool:
-    try:
-        read_bytes(data)
-    except StorageError:
-        return True
-    return False
 
 
 def sixteen_kib_log() -> bytes:

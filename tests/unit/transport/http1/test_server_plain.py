@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from etcdkit.transport.http1.plain import HttpRequest, PlainReply
 from etcdkit.transport.http1.server import HALF_CLOSED_SECONDS, HEAD_BYTES_MAX, GuardedHttp, HttpServer
 from tests.support.patience import PATIENCE_SECONDS
-from tests.unit.transport.http1.test_server import Clock, Line, echo, settle
+from tests.unit.transport.http1.in_memory import Clock, Line, echo, settle
 
 
 def get(path: str) -> bytes:

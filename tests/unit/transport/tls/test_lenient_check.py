@@ -8,7 +8,7 @@ import uvloop
 from etcdkit.transport.tls import Credentials, lenient_check
 from tests.support.certificate_table import IS_CA, KUBERNETES, NAME, Recipe, issue, prepare, trust
 from tests.support.transport.secure import kept_log
-from tests.unit.transport.tls.test_verdicts import settings_in, try_twice
+from tests.unit.transport.tls.verdicts import settings_in, try_twice
 
 # By when `lenient` first uses it.
 REMOVED = {

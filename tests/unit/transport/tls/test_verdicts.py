@@ -8,52 +8,18 @@ from contextlib import suppress
 import pytest
 import uvloop
 
-from etcdkit.transport.tls import Credentials, TlsSettings
+from etcdkit.transport.tls import Credentials
 from tests.support.certificate_table import IS_CA, KUBERNETES, NAME, RECIPES, Recipe, issue, prepare, trust
 from tests.support.patience import PATIENCE_SECONDS
-from tests.support.transport.secure import LOG, Silent, secure
+from tests.support.transport.secure import LOG, secure
+from tests.unit.transport.tls.verdicts import Asking, settings_in, try_twice
 
 pytestmark = pytest.mark.slow(order=4)
-
-
-class Asking(Silent):
-    def connection_made(self, transport):
-        super().connection_made(transport)
-        transport.write(b"x")
-
-    def connection_lost(self, exc):
-        self.has_more.set()
-
-
-def settings_in(folder, name):
-    files = {
-        "cert_file": f"{name}.pem",
-        "key_file": f"{name}.key",
-        "trusted_ca_file": "trusted.pem",
-        "crl_file": "crl.der",
-    }
-    return TlsSettings(**{flag: str(folder / file) for flag, file in files.items()})
 
 
 def own_fault(folder, host="localhost", *, is_peer=True):
     found = Credentials(settings_in(folder, "node"), LOG).find_own_fault([host], is_peer=is_peer)
     return found and found[1]
-
-
-async def try_twice(folder, host, *, server, client):
-    """Return whether each of two connections gets an answer."""
-
-    async def ask(made):
-        try:
-            app = await made.client.connect("127.0.0.1", made.port, Asking, name=host)
-        except ConnectionError:
-            return False
-        await asyncio.wait_for(app.has_more.wait(), PATIENCE_SECONDS)
-        app.transport.abort()
-        return bool(app.received)
-
-    async with secure(settings_in(folder, server), client=settings_in(folder, client)) as made:
-        return [await ask(made), await ask(made)]
 
 
 @pytest.mark.parametrize("name", RECIPES)

@@ -4,9 +4,9 @@ from urllib.request import ProxyHandler, Request, build_opener
 import pytest
 
 from etcdkit.cli.etcdctl.dashboard.certificate import find_certificate_user
-from tests.e2e.dashboard_walk import lent
 from tests.support.certificates import Authority
 from tests.support.harness import free_port
+from tests.support.lent_dashboard import lent
 from tests.support.patience import PATIENCE_SECONDS
 
 

@@ -10,7 +10,7 @@ import pytest
 from tests.support.harness import clean_environment
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
-from tests.unit.cli.etcdctl2.command.test_watch import CHANGE, CLEARED, DIRECTORY
+from tests.unit.cli.etcdctl2.answers import CHANGE, CLEARED, DIRECTORY
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, member_with
 
 SCRIPT = 'echo "$ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_VALUE $ETCD_WATCH_MODIFIED_INDEX $1" > "$0"'

@@ -6,16 +6,8 @@ import signal
 
 import pytest
 
+from tests.unit.cli.etcdctl2.answers import CHANGE, CLEARED, DIRECTORY
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
-
-CHANGE = {"action": "set", "node": {"key": "/x/y", "value": "v", "modifiedIndex": 7}}
-DIRECTORY = {"action": "create", "node": {"key": "/x/d", "dir": True, "modifiedIndex": 6}}
-CLEARED = {
-    "errorCode": 401,
-    "message": "The event in requested index is outdated and cleared",
-    "cause": "c",
-    "index": 9,
-}
 
 
 @pytest.fixture(autouse=True)

@@ -1,0 +1,25 @@
+"""Measures a member's memory, and what its streams may hold."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from etcdkit.base.host.memory_plan import VALUE_CACHE_BYTES
+from tests.support.harness import EtcdProcess
+
+
+def resident_bytes(pid: int) -> int:
+    found = re.search(r"VmRSS:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
+    assert found is not None
+    return int(found[1]) * 1024
+
+
+def stream_bytes_max(plan):
+    """Return what stalled streams may cost: their pool, two thirds of the reserve, and the values that were read."""
+    return plan.pool_bytes["streams"] + 2 * plan.reserve_bytes // 3 + VALUE_CACHE_BYTES
+
+
+def address_of(server: EtcdProcess) -> tuple[str, int]:
+    host, port = server.endpoint.rsplit(":", 1)
+    return host, int(port)
