@@ -120,6 +120,16 @@ async def test_puts_of_transactions_and_of_other_writers_keep_their_order(client
 
 
 @in_loop
+async def test_a_transaction_adds_nothing_for_an_id_that_it_uses_itself(client):
+    queue = client.queue("q", ttl=TTL)
+    first, second = (queue.put_operation(text, id="1") for text in "ab")
+    assert (await done(client.txn().then(first, second).otherwise(first).commit())).results == [True, False]
+    async with block(queue.take()) as job:
+        assert job.text == "a" and (await done(job.finish(second))).results == [False]
+    assert await done(queue.count()) == 0
+
+
+@in_loop
 async def test_a_delayed_job_wakes_an_idle_worker_when_it_is_due(client, monkeypatch):
     for half in ("aio", "sync"):
         monkeypatch.setattr(f"etcdkit.client.{half}.job_search.LOOKAHEAD_SECONDS", 3_000)

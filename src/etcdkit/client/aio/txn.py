@@ -15,6 +15,7 @@ from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import Operation as Request
 from etcdkit.client.rpc.request import is_read_only, range_request, txn_request
 from etcdkit.client.space import Space
+from etcdkit.pb import rpc_pb2 as rpc
 
 Part = TypeVar("Part", Condition, Operation)
 
@@ -27,10 +28,20 @@ def _checked(parts: tuple[Part, ...], advice: str, *, are_conditions: bool = Fal
 
 
 def _build(operations: tuple[Operation, ...], space: Space, revision: int) -> list[Request]:
-    return [
-        operation.build_at(revision, position) if isinstance(operation, JobPut) else operation.build(space)
-        for position, operation in enumerate(operations)
-    ]
+    if not any(isinstance(operation, JobPut) for operation in operations):
+        return [operation.build(space) for operation in operations]
+    others = (operation.build(space) for operation in operations if not isinstance(operation, JobPut))
+    written = {request.key for request in others if isinstance(request, rpc.PutRequest)}
+    requests: list[Request] = []
+    for position, operation in enumerate(operations):
+        if not isinstance(operation, JobPut):
+            requests.append(operation.build(space))
+        elif operation.id_key in written:
+            requests.append(operation.build_refusal())
+        else:
+            requests.append(operation.build_at(revision, position))
+            written.add(operation.id_key or b"")
+    return requests
 
 
 async def read_revision(client: AsyncStore, jobs: list[JobPut], timeout: Duration | None) -> int:

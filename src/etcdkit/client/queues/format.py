@@ -67,6 +67,10 @@ def number_of(key: bytes) -> int:
     return int(name_of(key)[:19])
 
 
+def id_key(prefix: bytes, job_id: str) -> bytes:
+    return prefix + IDS + job_id.encode()
+
+
 def encode(folder: bytes, number: int, header: Header, value: bytes, position: int = 0) -> rpc.PutRequest:
     """Return the put of a new key in a folder. `position` orders the jobs of one transaction."""
     key = b"%s%019d-%04x%s" % (folder, number, position & 0xFFFF, os.urandom(10).hex().encode())
@@ -99,6 +103,7 @@ class JobPut:
         self.delay_seconds = delay_seconds
         self._value = value
         self._header = header
+        self.id_key = None if header.id is None else id_key(prefix, header.id)
 
     def __repr__(self) -> str:
         return describe(self, queue=self.prefix[:-1], id=self._header.id, delay=self.delay_seconds or None)
@@ -111,10 +116,14 @@ class JobPut:
         if self.delay_seconds:
             folder, number = DELAYED, now_microseconds() + round(self.delay_seconds * MICROSECONDS)
         job = encode(self.prefix + folder, number, self._header, self._value, position)
-        if self._header.id is None:
+        if self.id_key is None:
             return job
-        id_key = self.prefix + IDS + self._header.id.encode()
-        return txn_request([compare("version", id_key, "=", 0)], [job, put_request(id_key)])
+        return txn_request([compare("version", self.id_key, "=", 0)], [job, put_request(self.id_key)])
+
+    def build_refusal(self) -> rpc.TxnRequest:
+        """Return a request that always fails, for a transaction that writes the id already: none writes a key twice."""
+        assert self.id_key is not None
+        return txn_request([compare("version", self.id_key, "<", 0)], [])
 
     def read(self, answer: rpc.ResponseOp, space: Space) -> bool:
         return self._header.id is None or rpc.TxnResponse.FromString(answer.response_txn).succeeded

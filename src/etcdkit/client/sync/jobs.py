@@ -27,12 +27,12 @@ from etcdkit.client.queues.backlog import CROWDED_SECONDS, Backlog, get_backlog
 from etcdkit.client.queues.format import (
     DELAYED,
     FAILED,
-    IDS,
     MICROSECONDS,
     PLAIN,
     TAKEN,
     decode,
     encode,
+    id_key,
     name_of,
     now_microseconds,
 )
@@ -330,7 +330,7 @@ def expire_id(client: Store, backlog: Backlog, prefix: bytes, job_id: str, secon
         until = monotonic() + shared_seconds
         lease = (client.call(GRANT, rpc.LeaseGrantRequest(TTL=seconds + shared_seconds))).ID
         backlog.id_lease = lease, seconds, until
-    return put_request(prefix + IDS + job_id.encode(), lease=lease)
+    return put_request(id_key(prefix, job_id), lease=lease)
 
 
 def to_datetime(microseconds: int | None) -> datetime | None:
