@@ -8,31 +8,24 @@ Everybody can ask who leads: etcdctl elect --listen leader
 
 import os
 import sys
-import time
 from contextlib import suppress
 
-from etcdkit import Client, EtcdError, LeaseLost
+from etcdkit import Client, Leadership
 
 ETCD = os.environ.get("ETCD", "http://127.0.0.1:2379")
 TTL = int(os.environ.get("TTL", "10"))
 
 
-def lead(client: Client, name: str) -> None:
-    """Wait until this candidate leads, and return when it may lead no more."""
-    with suppress(LeaseLost), client.election("leader").campaign(name, ttl=TTL) as leadership:
+def main() -> None:
+    name = sys.argv[1]
+
+    def lead(leadership: Leadership) -> None:
         print(name, "leads", flush=True)
         leadership.lost.wait()
-    print(name, "leads no more", flush=True)
+        print(name, "leads no more", flush=True)
 
-
-def main() -> None:
     with suppress(KeyboardInterrupt), Client(ETCD) as client:
-        while True:
-            try:
-                lead(client, sys.argv[1])
-            except EtcdError as error:
-                print(error, file=sys.stderr)
-                time.sleep(1)
+        client.election("leader").run(name, lead, ttl=TTL)  # it campaigns again after each loss
 
 
 if __name__ == "__main__":

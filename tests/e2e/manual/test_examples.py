@@ -193,6 +193,7 @@ def test_requests_go_to_the_nodes_that_live(examples: Examples, nodes: list[str]
     assert port_of(first) not in examples.run("balance", "/", "/", "/")
 
 
+@pytest.mark.parametrize("examples", ["sh-ours", "sh-real"], indirect=True)
 def test_all_who_follow_a_configuration_see_its_last_state(examples: Examples) -> None:
     followers = [examples.start("config", "follow") for _ in range(2)]
     for host in ("10.0.0.5", "10.0.0.6"):
@@ -236,6 +237,7 @@ def test_a_lock_that_is_lost_ends_its_command_and_stays_with_the_new_holder(exam
     assert examples.read("locks/lost") == "another"
 
 
+@pytest.mark.parametrize("examples", ["sh-ours", "sh-real"], indirect=True)
 def test_jobs_are_taken_once_and_in_order(examples: Examples) -> None:
     jobs = [f"job {number}" for number in range(3)]
     workers = [examples.start("work_queue", "take") for _ in jobs]  # before there is anything
