@@ -35,6 +35,7 @@ from benchmarks.scenario import FLEET_CLIENTS, Scenario, Workbench
 from tests.support.machine import find_postgresql
 
 ROUNDS_DEFAULT: Final = 5
+PARTS_TEXT: Final = " or ".join(manual.PARTS)
 SERVERS: Final = {"ours": Contender.OURS, "etcd": Contender.ETCD}
 EXIT_FAILED: Final = 1
 EXIT_USAGE: Final = 2
@@ -117,7 +118,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--check", action="store_true", help="exit with 1 also if a row misses its target")
     parser.add_argument("--quick", action="store_true", help="one round of a fiftieth: shows that it works, no more")
     parser.add_argument(
-        "--write", action="store_true", help="put the results into the manual; also with --only failover, disk or full"
+        "--write", action="store_true", help=f"put the results into the manual; also with --only {PARTS_TEXT}"
     )
     parser.add_argument(
         "--reference", metavar="PATH", help="the `etcd` to compare with; default: 3.7.4 if built, else 3.5.1"
@@ -141,9 +142,7 @@ def check_can_write(options: argparse.Namespace) -> None:
     if options.write and (
         options.quick or options.our_flags or options.server or options.only not in ("", *manual.PARTS)
     ):
-        raise ValueError(
-            "--write wants all rows, or --only failover, disk or full; without --quick, --server, --our-flags"
-        )
+        raise ValueError(f"--write wants all rows, or --only {PARTS_TEXT}; without --quick, --server, --our-flags")
 
 
 def check_programs() -> None:

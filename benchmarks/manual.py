@@ -15,7 +15,7 @@ DOCS: Final = REPOSITORY / "docs"
 OVERVIEW: Final = "start/benchmarks.md"
 RESULTS: Final = "reference/benchmark-results.md"
 # Each of these comes from a run of its own.
-PARTS: Final = ("failover", "disk", "full")
+PARTS: Final = ("failover", "disk", "full", "queue")
 
 
 def publish(run: Run, about: list[str], part: str) -> None:
@@ -29,6 +29,8 @@ def publish(run: Run, about: list[str], part: str) -> None:
         store = KubernetesStore(scale=FULL)
         _publish_table(run, about, part, steps_table(run, store))
         publish_chart(part, "The duration and the longest update of each step", pictures.draw_steps(run, store))
+    elif part == "queue":
+        _publish_table(run, about, part, report.queue_table(run))
     else:
         for document in report.documents(run, about):
             report.write_document(DOCS / OVERVIEW, document)

@@ -214,6 +214,15 @@ def disk_table(run: Run) -> str:
     return "\n".join(lines)
 
 
+def queue_table(run: Run) -> str:
+    lines = ["| jobs a second | ours | Procrastinate | ratio |", "| --- | ---: | ---: | ---: |"]
+    for result in run.results:
+        title = result.row.title.partition(": ")[2].partition(",")[0]
+        ours, theirs = (median_and_range(result, one) for one in (Contender.OURS, Contender.ETCD))
+        lines.append(f"| {title} | {ours} | {theirs} | {format_figure(result.ratio)} |")
+    return "\n".join(lines)
+
+
 def between_marks(name: str, arguments: str, text: str) -> str:
     return f"<!-- begin of {name}: `make bench ARGS={arguments}` -->\n\n{text}\n\n<!-- end of {name} -->"
 

@@ -43,6 +43,17 @@ def test_a_run_writes_its_table_and_a_chart_with_the_rounds_that_ran(docs, part,
     assert cells in (docs / (manual.RESULTS if part else manual.OVERVIEW)).read_text()
 
 
+def test_a_run_of_the_queue_writes_its_table(docs):
+    (scenario,) = catalogue.select(["queue"])
+    run = Run(rounds=1, results=[Result(row=row) for row in scenario.rows])
+    for result in run.results:
+        result.samples.update({SIDES[0]: [Sample(value=500)], SIDES[1]: [Sample(value=200)]})
+
+    manual.publish(run, ["machine: one"], "queue")
+
+    assert "| one job at a time | 500 | 200 | 2.50 |" in (docs / manual.RESULTS).read_text()
+
+
 def test_bars_are_as_long_as_their_medians():
     rows = [[Rounds([1, 9, 2]), Rounds([4])], [Rounds([0]), Rounds([])]]
     drawn = ElementTree.fromstring(panel_chart("title", "", ["a", "b"], [Panel("s", rows)]))
