@@ -34,7 +34,12 @@ Shared:
     member, process, children, machine      start and measure the servers
     clients, go_clients, h2load, capacity   the load clients, each in its own process, and their own limit
     messages, access, relay, turns          requests, credentials, delays, and servers that take turns
+    environments, postgresql                other projects' libraries, and their database
+    memory_limit, private_disk              limits of memory and disk space
+    member_urls                             a member's flags, and a GET from it
     charts, panels, pictures, manual        SVG and tables for the manual
+
+The tests use these modules too. No module here imports a test's.
 
 How to read the results, and what they do not show: docs/start/benchmarks.md.
 """

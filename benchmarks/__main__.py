@@ -28,11 +28,11 @@ from benchmarks.member import (
     Contender,
     choose_contenders,
 )
+from benchmarks.postgresql import find_postgresql
 from benchmarks.process import BenchError, end_all
 from benchmarks.queues import QueueJobs
 from benchmarks.runner import Run, run_all
 from benchmarks.scenario import FLEET_CLIENTS, Scenario, Workbench
-from tests.support.machine import find_postgresql
 
 ROUNDS_DEFAULT: Final = 5
 PARTS_TEXT: Final = " or ".join(manual.PARTS)

@@ -20,13 +20,13 @@ from benchmarks.cluster import NAMES, running_cluster, status_of, wait_for_leade
 from benchmarks.everyday import COMMIT_WAIT_SECONDS, WARM_UP_UPDATES, build_client, lead_in, updating
 from benchmarks.full_size.objects import CALL_SECONDS_MAX, PUTS_PER_TXN, send_transactions
 from benchmarks.member import Contender, Member, Program
+from benchmarks.member_urls import read_page
 from benchmarks.process import BenchError
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, asking, revision_of
 from benchmarks.secured import with_client_certificates
 from benchmarks.volumes import Written, counted_volume, read_written, write_back
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
-from tests.support.harness import read_page
 
 RATES: Final = (0, 5, 60)
 UNITS: Final = {"bytes": "kB/s", "writes": "writes/s", "flushes": "flushes/s"}

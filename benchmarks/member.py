@@ -22,8 +22,9 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.access import OPEN, Access
+from benchmarks.member_urls import member_flags, read_page
 from benchmarks.process import BenchError, cpu_seconds_of, end_process, start_process
-from tests.support.harness import free_port, member_flags, read_page
+from etcdkit.throwaway.ports import free_port
 
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 # tools/clients.sh unpacks it there.

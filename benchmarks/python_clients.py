@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from benchmarks.environments import python_with_client
 from benchmarks.member import Contender, running_member
 from benchmarks.process import BenchError, clean_environment
 from benchmarks.scenario import Row, Sample, Workbench
-from tests.support.environments import python_with_client
 
 PROGRAM: Final = Path(__file__).parent / "clients" / "python_calls.py"
 SECONDS_MAX: Final = 120.0

@@ -11,12 +11,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from benchmarks.environments import python_environment
 from benchmarks.member import Contender, running_member
+from benchmarks.postgresql import NAMESPACE, as_a_user, find_postgresql
 from benchmarks.process import BenchError, clean_environment, end_process, start_process
 from benchmarks.scenario import Row, Sample, Workbench
-from tests.support.environments import python_environment
-from tests.support.harness import free_port
-from tests.support.machine import NAMESPACE, as_a_user, find_postgresql
+from etcdkit.throwaway.ports import free_port
 
 PROGRAM: Final = Path(__file__).parent / "clients" / "queue_jobs.py"
 REQUIREMENTS: Final = ("procrastinate==3.12.0", "psycopg[binary]==3.3.9")

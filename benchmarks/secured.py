@@ -23,7 +23,7 @@ from benchmarks.member import Contender, Member, running_member
 from benchmarks.requests import H2loadReads, H2loadWrites
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, asking
 from etcdkit.pb import auth_pb2, rpc_pb2
-from tests.support.certificates import Authority
+from etcdkit.throwaway.certificates import Certificates
 
 ROOT: Final = b"root"
 USER: Final = b"bench"
@@ -50,20 +50,16 @@ class OverTls:
 
 def over_tls(folder: Path) -> Access:
     """Create a CA and a server certificate in `folder`."""
-    authority = Authority(folder, "ca")
-    return Access(flags=tuple(authority.issue("server").flags()), authority=authority.cert)
+    files = Certificates(folder)
+    return Access(flags=tuple(files.flags), authority=files.ca)
 
 
 def with_client_certificates(folder: Path) -> Access:
     """Create the files for TLS on the client port and the peer port; both ask for a certificate."""
-    authority = Authority(folder, "ca")
-    member, client = authority.issue("member"), authority.issue("client")
-    flags = [
-        flag
-        for port in ("", "peer-")
-        for flag in (*member.flags(port), f"--{port}trusted-ca-file={authority.cert}", f"--{port}client-cert-auth")
-    ]
-    return Access(flags=tuple(flags), authority=authority.cert, identity=(client.cert, client.key), peer_scheme="https")
+    files = Certificates(folder)
+    settings = (f"cert-file={files.cert}", f"key-file={files.key}", f"trusted-ca-file={files.ca}", "client-cert-auth")
+    flags = tuple(f"--{port}{setting}" for port in ("", "peer-") for setting in settings)
+    return Access(flags=flags, authority=files.ca, identity=(files.cert, files.key), peer_scheme="https")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,12 +20,12 @@ from benchmarks import messages
 from benchmarks.access import OPEN, Access
 from benchmarks.cluster import Cluster, running_cluster, status_of
 from benchmarks.member import REPOSITORY, Contender
+from benchmarks.memory_limit import MemoryLimit, memory_limit
 from benchmarks.process import BenchError, end_process, start_process
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, asking
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.support.memory_limit import MemoryLimit, memory_limit
 
 TOOL: Final = REPOSITORY / ".reference/benchmark/benchmark"
 LIMIT_MIB: Final = 512

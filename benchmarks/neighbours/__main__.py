@@ -14,12 +14,12 @@ from typing import Final
 
 from benchmarks.go_clients import build_go_client
 from benchmarks.member import REFERENCE_VARIABLE, REPOSITORY, Contender
+from benchmarks.memory_limit import memory_limit
 from benchmarks.neighbours.records import append_record
 from benchmarks.neighbours.row_run import RowRun, RowVerdict
 from benchmarks.neighbours.rows import ROWS, select
 from benchmarks.process import BenchError, end_all
 from benchmarks.storms import LIMIT_MIB
-from tests.support.memory_limit import memory_limit
 
 BUILD: Final = REPOSITORY / "build/neighbours"
 COLUMNS: Final = ("row", "worst wait", "peak MiB", "elections", "turn", "no core", "work", "took", "verdict")

@@ -17,6 +17,8 @@ from typing import Final
 from benchmarks.access import Access
 from benchmarks.cluster import NAMES, status_of, wait_for_leader
 from benchmarks.member import Contender, Member, wait_until_healthy
+from benchmarks.member_urls import read_page
+from benchmarks.memory_limit import MemoryLimit, memory_limit
 from benchmarks.neighbours import throttles
 from benchmarks.neighbours.rows import LARGE_STORES, Neighbours
 from benchmarks.process import BenchError, end_process, start_process
@@ -25,8 +27,7 @@ from benchmarks.storms import LIMIT_MIB, limited_cluster
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.pauses import PAUSE_SECONDS, WAITING_FOR_CORE
-from tests.support.harness import free_port, read_page
-from tests.support.memory_limit import MemoryLimit, memory_limit
+from etcdkit.throwaway.ports import free_port
 
 WAIT_SECONDS_MAX: Final = 2.0
 PREPARE_SECONDS_MAX: Final = 300.0

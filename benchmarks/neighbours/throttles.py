@@ -10,8 +10,8 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from tests.support.patience import wait_until
-from tests.support.small_disk import small_disk
+from benchmarks.memory_limit import retry_removal
+from benchmarks.private_disk import private_disk
 
 # A common cloud volume, with the read-ahead of RHEL's default tuning.
 READS_PER_SECOND: Final = 3_000
@@ -38,8 +38,8 @@ def slow_reads(pid: int, folder: Path, bytes_per_second: int = READ_BYTES_PER_SE
 @contextmanager
 def own_volume(mount_point: Path) -> Iterator[Path]:
     """Yield a folder on a new loop device, so that no disk of the machine is tuned."""
-    with small_disk(mount_point, VOLUME_BYTES, in_memory=False) as disk, read_ahead(disk.path, READ_AHEAD_KIB):
-        yield disk.path
+    with private_disk(mount_point, VOLUME_BYTES, in_memory=False) as folder, read_ahead(folder, READ_AHEAD_KIB):
+        yield folder
 
 
 @contextmanager
@@ -78,12 +78,11 @@ def _restricted(pid: int, *, v1: dict[str, str], v2: tuple[str, str]) -> Iterato
             (group / name).write_text(value)
         yield
     finally:
-        wait_until(lambda: _dissolve(group), f"the processes to leave {group}", ignoring=OSError)
+        retry_removal(lambda: _dissolve(group))
 
 
-def _dissolve(group: Path) -> bool:
+def _dissolve(group: Path) -> None:
     for pid in (group / "cgroup.procs").read_text().split():
         with suppress(ProcessLookupError):
             (group.parent / "cgroup.procs").write_text(pid)
     group.rmdir()
-    return True

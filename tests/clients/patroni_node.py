@@ -24,9 +24,10 @@ from typing import Any, Final
 import pytest
 import yaml
 
-from tests.support.environments import python_environment
+from benchmarks.environments import python_environment
+from benchmarks.postgresql import DATABASE_USER, as_a_user, find_postgresql
 from tests.support.harness import clean_environment, free_port
-from tests.support.machine import DATABASE_USER, as_a_user, find_postgresql, need
+from tests.support.machine import need
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 SCOPE: Final = "demo"

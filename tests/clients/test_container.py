@@ -19,11 +19,11 @@ from typing import Final
 
 import pytest
 
+from benchmarks.postgresql import NAMESPACE, as_a_user
 from tests.support.environments import QUICK_INSTALL
 from tests.support.harness import clean_environment
 from tests.support.hosts.containerfile import instructions
 from tests.support.hosts.installed import loopback, started
-from tests.support.machine import NAMESPACE, as_a_user
 from tests.support.patience import INSTALL_SECONDS, PATIENCE_SECONDS
 from tests.support.reference import REPOSITORY
 

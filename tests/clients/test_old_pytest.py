@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.support.environments import python_environment
+from benchmarks.environments import python_environment
 from tests.support.patience import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.slow(order=4)

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.environments import python_with_client
 from tests.clients.running import PROGRAMS, run_program, run_program_on_both
 from tests.support.compat.both import run_on_both
-from tests.support.environments import python_with_client
 from tests.support.harness import EtcdProcess, clean_environment
 from tests.support.reference import reference_binary
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.postgresql import NAMESPACE, as_a_user
 from tests.support.harness import clean_environment, start_etcd
 from tests.support.hosts.installed import UNIT, loopback, read_unit, read_variables, started
-from tests.support.machine import NAMESPACE, as_a_user
 from tests.support.ours import ours_binary
 from tests.support.reference import REPOSITORY, reference_binary
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.environments import python_environment
 from tests.clients.running import PROGRAMS, node_with, run_program, run_program_on_both
 from tests.support.compat.etcd34 import find_etcd34
-from tests.support.environments import python_environment
 from tests.support.machine import need
 from tests.support.ours import ours_binary
 

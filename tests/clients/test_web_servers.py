@@ -18,8 +18,8 @@ from http.client import HTTPConnection
 
 import pytest
 
+from benchmarks.environments import python_environment
 from etcdkit.testing import factories
-from tests.support.environments import python_environment
 from tests.support.machine import find_program, need
 from tests.support.manual.page_blocks import read_blocks
 from tests.support.patience import PATIENCE_SECONDS, wait_until

@@ -50,15 +50,14 @@ END
 
 # The host may have cgroup v1, so the tests' own limit is tried in the guest, too.
 LIMIT_FILES = (
-    "tests/support/memory_limit.py",
-    "tests/support/patience.py",
+    "benchmarks/memory_limit.py",
     "benchmarks/children.py",
     "benchmarks/process.py",
 )
 EXCEED_LIMIT = """
 /opt/etcdkit/bin/python - <<END
 import subprocess
-from tests.support.memory_limit import memory_limit
+from benchmarks.memory_limit import memory_limit
 
 with memory_limit(32 << 20) as limit:
     for size in ("8M", "64M"):

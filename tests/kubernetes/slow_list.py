@@ -12,10 +12,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 
+from benchmarks.memory_limit import memory_limit
 from tests.kubernetes.api import wait_for
 from tests.kubernetes.kubeadm import NODES
 from tests.kubernetes.scenario import random_text
-from tests.support.memory_limit import memory_limit
 from tests.support.patience import PATIENCE_SECONDS
 
 LIMIT_BYTES = 512 << 20

@@ -14,11 +14,12 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
 
+from benchmarks.environments import FOLDER
 from tests.clients.running import PROGRAMS, node_with
 from tests.compare.cluster import LEADER
 from tests.programs.driver import running_driver
 from tests.programs.timing import PAUSE_SECONDS, in_background, measure_outage, measure_wait
-from tests.support.environments import FOLDER, java_environment
+from tests.support.environments import java_environment
 from tests.support.machine import build_go_program, need_program
 from tests.support.patience import until
 

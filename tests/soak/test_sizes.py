@@ -9,12 +9,12 @@ import pytest
 from benchmarks.clients.protocol import ready_client
 from benchmarks.full_size.objects import PODS, SCALES, load
 from benchmarks.full_size.steps import corrupt
+from benchmarks.memory_limit import NOT_ENFORCED, memory_limit
 from benchmarks.turns import running_on
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.support.faults.repairs import CONFIRMED, INSTALLED, store_of
 from tests.support.harness_cluster import start_etcd_cluster
-from tests.support.memory_limit import NOT_ENFORCED, memory_limit
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.reference import REPOSITORY

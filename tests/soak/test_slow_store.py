@@ -12,13 +12,13 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from benchmarks.full_size.objects import send_transactions
+from benchmarks.memory_limit import NOT_ENFORCED
 from benchmarks.neighbours.throttles import read_ahead, slow_reads
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.support.faults.repairs import CONFIRMED, INSTALLED, break_store, start_cluster
 from tests.support.harness import clean_environment
-from tests.support.memory_limit import NOT_ENFORCED
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.small_disk import MIB

@@ -16,15 +16,15 @@ from __future__ import annotations
 import http.client
 import os
 import signal
-import ssl
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
-from urllib.parse import urlsplit
 
+from benchmarks.member_urls import member_flags
+from benchmarks.member_urls import read_page as read_page  # for tests, which import it from here
 from etcdkit.throwaway.ports import free_port as free_port  # for tests, which import it from here
 from etcdkit.throwaway.process import OURS, Process
 from tests.support.ours import ours_binary
@@ -33,40 +33,11 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 START_ATTEMPTS_MAX: Final = 3
 PROXY: Final = os.environ.get("ETCDKIT_THROUGH", "")
 HTTP2: Final = {name: value for name, value in os.environ.items() if name == "ETCDKIT_HTTP2"}
-# The harness only looks whether a member serves. The clients of a test check its certificate.
-UNVERIFIED: Final = ssl._create_unverified_context()
 
 
 def clean_environment(extra: Mapping[str, str] | None = None) -> dict[str, str]:
     """PATH and the choice of HTTP/2 only, plus what the test asks for."""
     return {"PATH": os.environ.get("PATH", "/usr/bin:/bin"), **HTTP2, **(extra or {})}
-
-
-def member_flags(name: str, data_dir: Path, client_url: str, peer_url: str, initial_cluster: str) -> list[str]:
-    """Return the flags that say who and where a member is. Without `initial_cluster` it has to discover its cluster."""
-    return [
-        f"--name={name}",
-        f"--data-dir={data_dir}",
-        f"--listen-client-urls={client_url}",
-        f"--advertise-client-urls={client_url}",
-        f"--listen-peer-urls={peer_url}",
-        f"--initial-advertise-peer-urls={peer_url}",
-        *([f"--initial-cluster={initial_cluster}"] if initial_cluster else []),
-    ]
-
-
-def read_page(url: str, context: ssl.SSLContext | None = UNVERIFIED, *, timeout: float) -> tuple[int, bytes]:
-    """Return the status and the body of a GET, over a new connection."""
-    parts = urlsplit(url)
-    connection = (
-        http.client.HTTPSConnection(parts.netloc, timeout=timeout, context=context)
-        if parts.scheme == "https"
-        else http.client.HTTPConnection(parts.netloc, timeout=timeout)
-    )
-    with closing(connection):
-        connection.request("GET", parts.path)
-        response = connection.getresponse()
-        return response.status, response.read()
 
 
 class ForkedEtcd(Process):

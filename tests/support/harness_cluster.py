@@ -24,6 +24,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from benchmarks.memory_limit import MemoryLimit, memory_limit
 from etcdkit.base.errors import EtcdError, RoleAlreadyExist, UserAlreadyExist
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as pb
@@ -37,7 +38,6 @@ from tests.support.harness import (
     start_etcd,
     wait_until_healthy,
 )
-from tests.support.memory_limit import MemoryLimit, memory_limit
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.patient_client import patient_client

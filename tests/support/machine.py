@@ -9,23 +9,20 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from typing import Final, NoReturn
 
 import pytest
 
+from benchmarks.postgresql import succeeds
 from etcdkit.transport.http2.choice import find_binding_fault
-from tests.support.patience import INSTALL_SECONDS, PATIENCE_SECONDS
+from tests.support.patience import INSTALL_SECONDS
 from tests.support.reference import REPOSITORY
 from tools import releases
 
 MUST_HAVE: Final = "ETCDKIT_MUST_HAVE"
-# Root's files stay readable in a user namespace, wherever the interpreter and the data lie; not every container may
-# make one. The other way needs an interpreter and data that this user may read.
-NAMESPACE: Final = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
-DATABASE_USER: Final = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups")
 # tools/clients.sh unpacks Debian's package there: installed, it would start a service.
 UNPACKED: Final = REPOSITORY / ".clients/debian/usr/bin"
 GO_VERSIONS: Final = ("3.5.36", "3.6.17", "3.7.4")
@@ -34,12 +31,6 @@ GO_VERSIONS: Final = ("3.5.36", "3.6.17", "3.7.4")
 def find_program(name: str) -> Path | None:
     found = shutil.which(name) or shutil.which(name, path=str(UNPACKED))
     return Path(found) if found else None
-
-
-def find_postgresql() -> Path | None:
-    """Return the folder of the newest PostgreSQL's programs, as Debian lays them out."""
-    versions = [path for path in Path("/usr/lib/postgresql").glob("*/bin") if (path / "initdb").exists()]
-    return max(versions, key=lambda path: int(path.parent.name), default=None)
 
 
 def need(what: str, find: Callable[[], Path | None]) -> Path:
@@ -55,7 +46,7 @@ def need_program(name: str) -> None:
 
 def need_compiler() -> None:
     """Skip the test if `cc` is missing, or the headers of the C library."""
-    if not (shutil.which("cc") and _runs(["cc", "-E", "-include", "stdlib.h", "-x", "c", os.devnull])):
+    if not (shutil.which("cc") and succeeds(["cc", "-E", "-include", "stdlib.h", "-x", "c", os.devnull])):
         lack("compiler", "there is no C compiler (`make dev` names its packages)")
 
 
@@ -107,19 +98,7 @@ def need_namespaces() -> None:
 @cache
 def has_namespaces() -> bool:
     inside = ["unshare", "--user", "--map-root-user", "--net", "--mount", "--pid", "--fork"]
-    return all(map(shutil.which, ("unshare", "nsenter", "ip"))) and _runs([*inside, "ip", "link", "set", "lo", "up"])
-
-
-@cache
-def as_a_user(program: str, *, by: Sequence[Sequence[str]] = (NAMESPACE, DATABASE_USER)) -> Sequence[str] | None:
-    """Return what to put before a command that is not to run as root; None when nothing works for `program`."""
-    if os.geteuid() != 0:
-        return []
-    return next((way for way in by if shutil.which(way[0]) and _runs([*way, program, "--version"])), None)
-
-
-def _runs(command: Sequence[str]) -> bool:
-    return subprocess.run(command, capture_output=True, timeout=PATIENCE_SECONDS, check=False).returncode == 0
+    return all(map(shutil.which, ("unshare", "nsenter", "ip"))) and succeeds([*inside, "ip", "link", "set", "lo", "up"])
 
 
 def released_etcd(version: str = releases.PREVIOUS) -> Path:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.member_urls import UNVERIFIED
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb import v3lock_pb2
@@ -16,7 +17,7 @@ from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.support.certificates import Authority
 from tests.support.collector import CALLER_SPAN, Collector, attributes_of, traceparent
-from tests.support.harness import UNVERIFIED, free_port, start_etcd
+from tests.support.harness import free_port, start_etcd
 from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until

@@ -11,13 +11,13 @@ import time
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+from benchmarks.memory_limit import NOT_ENFORCED, memory_limit
 from etcdkit.base.errors import EtcdError
 from tests.compare.cluster import LateLinks, running_links
 from tests.support.faults.board import Board
 from tests.support.faults.links import ProxiedLinks
 from tests.support.faults.slow_disk import changing_disk, set_sync_ms
 from tests.support.harness_cluster import start_etcd_cluster
-from tests.support.memory_limit import NOT_ENFORCED, memory_limit
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 

@@ -5,7 +5,8 @@ import subprocess
 
 import pytest
 
-from tests.support.harness import clean_environment, free_port, member_flags
+from benchmarks.member_urls import member_flags
+from tests.support.harness import clean_environment, free_port
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS

@@ -5,10 +5,10 @@ import shlex
 
 import pytest
 
+from benchmarks.memory_limit import memory_limit
 from tests.e2e.doctor.reports import only
 from tests.e2e.manual.sites import ADDRESSES, FIRST_SITE, follow, open_machines, read_steps
 from tests.support.faults.slow_disk import slow_disk
-from tests.support.memory_limit import memory_limit
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks import memory_limit
 from benchmarks.go_clients import build_go_client
 from benchmarks.member import REFERENCE_VARIABLE
 from benchmarks.neighbours import __main__ as table
 from benchmarks.neighbours.row_run import RowRun, longest_pause, slowest_work
 from benchmarks.neighbours.rows import ROWS, Neighbours, select
-from tests.support import memory_limit
 from tests.support.machine import go_etcd, need_program
 
 

@@ -5,13 +5,13 @@ import tracemalloc
 
 import pytest
 
+from benchmarks.memory_limit import NOT_ENFORCED
 from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.embed.index_memory import ENOUGH, TOO_LITTLE, Headroom, estimate_bytes
 from etcdkit.state.mvcc.index import Index
 from etcdkit.state.mvcc.key_history import PUT, pack_record
 from tests.support.harness import read_page
 from tests.support.harness_cluster import start_etcd_cluster
-from tests.support.memory_limit import NOT_ENFORCED
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.small_disk import MIB

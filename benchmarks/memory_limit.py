@@ -7,15 +7,16 @@ The group needs root, or a part of cgroup v2 that is delegated to the user. With
 import re
 import tempfile
 import threading
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from benchmarks.children import Children
 from benchmarks.process import BenchError, memory_of
-from tests.support.patience import wait_until
 
 SAMPLE_SECONDS = 0.05
+REMOVAL_SECONDS_MAX = 240.0
 CGROUPS = Path("/sys/fs/cgroup")
 NOT_ENFORCED = "a memory limit needs the right to create a cgroup with the memory controller: run as root"
 
@@ -88,9 +89,15 @@ def _create_group(size_bytes: int) -> Path | None:
     return group
 
 
-def _remove(group: Path) -> bool:
-    group.rmdir()
-    return True
+def retry_removal(remove: Callable[[], object]) -> None:
+    """A cgroup can be removed only when its last process has gone."""
+    deadline = time.monotonic() + REMOVAL_SECONDS_MAX
+    while time.monotonic() < deadline:
+        with suppress(OSError):
+            remove()
+            return
+        time.sleep(SAMPLE_SECONDS)
+    remove()
 
 
 @contextmanager
@@ -106,4 +113,4 @@ def memory_limit(size_bytes: int) -> Iterator[MemoryLimit]:
         ending.set()
         sampler.join()
         if group:
-            wait_until(lambda: _remove(group), f"the processes in {group} to exit", ignoring=OSError)
+            retry_removal(group.rmdir)
