@@ -1,4 +1,4 @@
-"""What holds for all tests: a fresh build, seeded examples, the two parts, and the mark `needs`."""
+"""What holds for all tests: a fresh build, seeded examples, the parts, and the mark `needs`."""
 
 from __future__ import annotations
 
