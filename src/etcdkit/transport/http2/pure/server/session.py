@@ -1,6 +1,7 @@
 """One connection of a server: gives the events of h2 to the calls, and sends what the calls have queued.
 
 A step is one event of a call, or, if none waits, one received frame. A turn has as many steps as its time allows.
+`states.py` has the states of a connection.
 """
 
 from __future__ import annotations
@@ -22,8 +23,10 @@ from etcdkit.transport.http2 import limits
 from etcdkit.transport.http2.conduct import NEVER, Conduct, goaway_debug
 from etcdkit.transport.http2.outcome import CONNECTION_LOST
 from etcdkit.transport.http2.pure import frames
+from etcdkit.transport.http2.pure.server import states
 from etcdkit.transport.http2.pure.server.connection import ServerConnection
 from etcdkit.transport.http2.pure.server.request import Fields, are_valid_trailers, read_request
+from etcdkit.transport.http2.pure.server.states import change
 from etcdkit.transport.http2.pure.server.stream import ServerStream
 from etcdkit.transport.http2.texts import peer_name
 
@@ -51,7 +54,9 @@ class ServerSession:
         )
         self.transport: Any = None
         self.bridge: Any = None  # opens requests that are not gRPC; None: they are refused
-        self.alive = self.draining = False
+        self._life = states.LIFE_NEW
+        self._turn = states.TURN_IDLE
+        self._keepalive = states.KEEPALIVE_SILENT
         self.last_error: str | None = None
         self.running = 0  # handlers that have not ended
         self.zombies = 0  # of those, the ones whose stream is gone
@@ -66,17 +71,22 @@ class ServerSession:
         self._timed_id, self._timed_at = 0, 0.0  # the stream whose large message is timed
         self._open: dict[int, ServerStream] = {}
         self._last_accepted_id = 0
-        self._is_shutdown_announced = False
         self._events: deque[tuple[ServerStream, Callable[[], None]]] = deque()
         self._sending: OrderedDict[int, ServerStream] = OrderedDict()  # the calls with data, in turn
         self._turn_seconds = limits.TURN_SECONDS_MAX
         self._sent_bytes = 0  # since the last wait for a turn
-        self._is_working = self._is_turn_over = self._is_send_over = False
-        self._is_reading = self._is_writable = True
-        self._has_read = False  # since the last sweep
-        self._has_received = False  # a frame, since the turn began
+        self._received_frames = 0
+        self._is_reading = self._is_writable = True  # of the transport
         self._made_at = self._read_at = monotonic()
         self._headers_at = self._closing_at = self._pinged_at = 0.0
+
+    @property
+    def alive(self) -> bool:
+        return self._life not in (states.LIFE_NEW, states.LIFE_STOPPED)
+
+    @property
+    def draining(self) -> bool:
+        return self._life == states.LIFE_DRAINING
 
     @property
     def open_streams(self) -> int:
@@ -96,7 +106,7 @@ class ServerSession:
 
     def connection_made(self, transport: Any) -> None:
         self.transport = transport
-        self.alive = True
+        self._life = change(self._life, states.LIFE_SERVING)
         self.peer = peer_name(transport)
         if (sock := transport.get_extra_info("socket")) is not None:
             system.limit_unsent_bytes(sock, limits.SOCKET_UNSENT_BYTES)
@@ -107,7 +117,7 @@ class ServerSession:
     def data_received(self, data: bytes) -> None:
         if not self.alive:
             return
-        self._has_read = True
+        self._keepalive = change(self._keepalive, states.KEEPALIVE_HEARD)
         try:
             self.h2.feed(data)
         except ProtocolError as error:
@@ -139,7 +149,7 @@ class ServerSession:
     def post(self, call: ServerStream, event: Callable[[], None]) -> None:
         """Run `event` in a later step, so that no handler is called while it calls us."""
         self._events.append((call, event))
-        if not self._is_working:
+        if self._turn != states.TURN_WORKING:
             self.endpoint.mark_dirty(self)
 
     def schedule(self, call: ServerStream) -> None:
@@ -148,9 +158,8 @@ class ServerSession:
             self._sending[call.id] = call
             self.endpoint.mark_dirty(self)
 
-    def send_fields(self, call: ServerStream, fields: Fields, *, is_last: bool = False) -> None:
-        if not call.is_started:
-            call.is_started = True
+    def send_fields(self, call: ServerStream, fields: Fields, *, is_first: bool, is_last: bool) -> None:
+        if is_first:
             self._responses_begun += 1
         self._sent_since_ping += 1
         self.h2.send_headers(call.id, fields, end_stream=is_last)
@@ -171,8 +180,7 @@ class ServerSession:
         self._sending.pop(call.id, None)
         self.endpoint.deadlines.pop(call, None)
         self.zombies += call.is_running
-        call.is_gone = call.closed = True
-        call.error = int(error)
+        call.become_gone(error)
         self.post(call, call.handle_close)
 
     def count_reset(self, *, had_response: bool) -> None:
@@ -196,17 +204,17 @@ class ServerSession:
             self._adjust_windows()
             self._send()
         self._update_reading()
-        if self.alive and self.draining and not self._open:
+        if self.draining and not self._open:
             self.close()
 
     def _work(self) -> None:
-        if self._is_working or self._is_turn_over:
+        if self._turn != states.TURN_IDLE:
             return
         if self.alive:  # the calls of a lost connection must end as fast as they began
             is_short = self.conduct.is_suspect or not self.accounts.streams.allows(0)
             self._turn_seconds = limits.SHORT_TURN_SECONDS_MAX if is_short else limits.TURN_SECONDS_MAX
         until = monotonic() + self._turn_seconds
-        self._is_working = True
+        self._turn = change(self._turn, states.TURN_WORKING)
         try:
             while self._maybe_dispatch() or self._maybe_receive():
                 if monotonic() > until and self.endpoint.loop is not None:
@@ -216,18 +224,20 @@ class ServerSession:
         except ProtocolError as error:
             self._terminate(error)
         finally:
-            self._is_working = False
+            if self._turn == states.TURN_WORKING:
+                self._turn = change(self._turn, states.TURN_IDLE)
 
     def _end_turn(self) -> None:
-        if not self._is_turn_over and self.endpoint.loop is not None:
-            self._is_turn_over = True
+        if self._turn != states.TURN_OVER and self.endpoint.loop is not None:
+            self._turn = change(self._turn, states.TURN_OVER)
             self._update_reading()
             self.endpoint.loop.call_soon(self._begin_turn)
 
     def _begin_turn(self) -> None:
-        self._is_turn_over = self._has_received = False
+        self._turn = change(self._turn, states.TURN_IDLE)
+        frames_before = self._received_frames
         self.flush()
-        if self._has_received:
+        if self._received_frames > frames_before:
             self._end_turn()  # or the loop would read from the socket in this same turn
 
     def _is_clogged(self) -> bool:
@@ -236,7 +246,7 @@ class ServerSession:
         return not self._is_writable and (has_many or self.h2.output_bytes > UNSENT_BYTES_MAX)
 
     def _update_reading(self) -> None:
-        is_reading = not self._is_turn_over and not self._is_clogged()
+        is_reading = self._turn != states.TURN_OVER and not self._is_clogged()
         if self.alive and is_reading != self._is_reading:
             self._is_reading = is_reading
             if is_reading:
@@ -267,7 +277,7 @@ class ServerSession:
         frame = self.h2.take_frame()
         if frame is None:
             return False
-        self._has_received = True
+        self._received_frames += 1
         self._count_frame(frame)
         for event in self.h2.receive_frame(frame):
             if call := self._open.get(getattr(event, "stream_id", 0)):
@@ -308,7 +318,8 @@ class ServerSession:
                 for call in self._open.values():
                     self.schedule(call)
             case events.ConnectionTerminated():
-                self.draining = True
+                if self._accepts_calls():
+                    self._life = change(self._life, states.LIFE_DRAINING)
                 self.last_error = f"GOAWAY {event.error_code}"
 
     def _handle_call_event(self, call: ServerStream, event: events.Event) -> None:
@@ -316,7 +327,7 @@ class ServerSession:
             case events.DataReceived():
                 call.handle_data(event.data, event.flow_controlled_length)
             case events.StreamEnded():
-                call.has_remote_end = True
+                call.become_half_closed()
                 self.post(call, call.deliver)
             case events.WindowUpdated():
                 self.schedule(call)
@@ -326,6 +337,9 @@ class ServerSession:
                 if not event.remote_reset:
                     self.conduct.count_glitch()
                 self.end_call(call, event.error_code)
+
+    def _accepts_calls(self) -> bool:
+        return self._life in (states.LIFE_SERVING, states.LIFE_ANNOUNCED)
 
     def _accept(self, stream_id: int, fields: Fields) -> None:
         endpoint = self.endpoint
@@ -386,16 +400,15 @@ class ServerSession:
             self.transport.write(h2.take_output())
 
     def _may_send(self) -> bool:
-        return self.alive and self._is_writable and (self.draining or not self._is_send_over)
+        has_sent_enough = self._sent_bytes >= limits.SENT_BYTES_MAX and self.endpoint.loop is not None
+        return self.alive and self._is_writable and (self.draining or not has_sent_enough)
 
     def _count_sent(self, size: int) -> None:
-        self._sent_bytes += size
-        if self._sent_bytes >= limits.SENT_BYTES_MAX and not self._is_send_over and self.endpoint.loop is not None:
-            self._is_send_over = True
+        if self._sent_bytes < limits.SENT_BYTES_MAX <= self._sent_bytes + size and self.endpoint.loop is not None:
             self.endpoint.loop.call_soon(self._send_rest)
+        self._sent_bytes += size
 
     def _send_rest(self) -> None:
-        self._is_send_over = False
         self._sent_bytes = 0
         self.flush()
 
@@ -411,8 +424,9 @@ class ServerSession:
         keepalive_timeout_seconds: float,
     ) -> bool:
         """Drop the connection if it has exceeded a time limit. Ping it if it is silent."""
-        if self._has_read:
-            self._has_read, self._read_at, self._pinged_at = False, now, 0.0
+        if self._keepalive == states.KEEPALIVE_HEARD:
+            self._keepalive = change(self._keepalive, states.KEEPALIVE_SILENT)
+            self._read_at = now
         if not self.h2.has_settings and now - self._made_at > preface_seconds:
             self.abort("no preface and SETTINGS in time")
         elif self.h2.block_frames and now - self._headers_at > headers_seconds:
@@ -421,10 +435,15 @@ class ServerSession:
             self.abort("the peer sends, but does not read")
         elif self._closing_at and now - self._closing_at > headers_seconds:
             self.abort("the peer does not let the connection end")
-        elif self._pinged_at and now - self._pinged_at > keepalive_timeout_seconds:
+        elif self._keepalive == states.KEEPALIVE_PINGED and now - self._pinged_at > keepalive_timeout_seconds:
             self.abort("no answer to a keepalive ping")
         else:
-            if self.alive and not self._pinged_at and 0 < keepalive_seconds < now - self._read_at:
+            if (
+                self.alive
+                and self._keepalive == states.KEEPALIVE_SILENT
+                and 0 < keepalive_seconds < now - self._read_at
+            ):
+                self._keepalive = change(self._keepalive, states.KEEPALIVE_PINGED)
                 self._pinged_at = now
                 self.h2.ping(bytes(8))
                 self.endpoint.mark_dirty(self)
@@ -432,8 +451,8 @@ class ServerSession:
         return True
 
     def announce_shutdown(self) -> None:
-        if not self._is_shutdown_announced and not self.draining:
-            self._is_shutdown_announced = True
+        if self._life == states.LIFE_SERVING:
+            self._life = change(self._life, states.LIFE_ANNOUNCED)
             self.h2.send_goaway(self.h2.HIGHEST_ALLOWED_STREAM_ID, ErrorCodes.NO_ERROR)
             self.endpoint.mark_dirty(self)
 
@@ -442,12 +461,11 @@ class ServerSession:
             if call.plain:
                 self.reset_call(call, ErrorCodes.CANCEL)
             elif not call.answered and not call.closed:
-                call.finish(code, text)
-                call.closed = True
+                call.impose_end(code, text)
 
     def goaway(self) -> None:
-        if not self.draining:
-            self.draining = True
+        if self._accepts_calls():
+            self._life = change(self._life, states.LIFE_DRAINING)
             self.h2.send_goaway(self._last_accepted_id, ErrorCodes.NO_ERROR)
             self.endpoint.mark_dirty(self)
 
@@ -476,7 +494,7 @@ class ServerSession:
         """Nothing more is read or sent. Free the calls now, and not when the client closes."""
         if not self.alive:
             return
-        self.alive = False
+        self._life = change(self._life, states.LIFE_STOPPED)
         self._closing_at = monotonic()
         for call in self.open_calls():
             self.end_call(call, CONNECTION_LOST)
@@ -497,3 +515,7 @@ class ServerSession:
         assert self._sending.keys() <= self._open.keys()
         assert 0 <= self.zombies <= self.running
         assert self.held_bytes <= self.accounts.calls.used_bytes
+        assert self.alive or not self._open
+        for call in self._open.values():
+            assert not call.is_gone
+            call.check_invariants()

@@ -4,6 +4,7 @@ Rules
   * Handlers run only in the methods that the session dispatches: `begin`, `deliver`, `handle_drain`, `handle_close`.
   * Header fields go to h2 at once. Messages wait in `output` for the windows, and trailers wait for the messages.
   * Unless the call is `closed`, h2 accepts frames for it.
+  * Only this class changes the call's states, and only as `states.py` allows.
 """
 
 from __future__ import annotations
@@ -18,8 +19,10 @@ from etcdkit.base.errors import CANCELED, DEADLINE_EXCEEDED, UNKNOWN
 from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.flow.sizes import CALL_BYTES, PROGRESS_BYTES, REQUEST_COPIES
 from etcdkit.transport.http2 import limits, outcome
+from etcdkit.transport.http2.pure.server import states
 from etcdkit.transport.http2.pure.server.buffers import ReceivedBytes, UnsentBytes
 from etcdkit.transport.http2.pure.server.methods import PureStreamMethod
+from etcdkit.transport.http2.pure.server.states import change
 from etcdkit.transport.http2.pure.stream import PREFIX
 from etcdkit.transport.http2.texts import percent_encode
 
@@ -55,7 +58,7 @@ class ServerStreamOwner(Protocol):
     def peer_common_name(self) -> bytes | None: ...
     def post(self, call: ServerStream, event: Callable[[], None]) -> None: ...
     def schedule(self, call: ServerStream) -> None: ...
-    def send_fields(self, call: ServerStream, fields: Fields, *, is_last: bool = False) -> None: ...
+    def send_fields(self, call: ServerStream, fields: Fields, *, is_first: bool, is_last: bool) -> None: ...
     def has_window(self, call: ServerStream) -> bool: ...
     def reset_call(self, call: ServerStream, error: int) -> None: ...
     def end_call(self, call: ServerStream, error: int) -> None: ...
@@ -81,16 +84,15 @@ class ServerStream:
         self.may_stall = False
         self.message: Any = None  # of a unary call, once it is complete
         self.refusal = self.refused_value = self.error = 0
-        self.answered = self.closed = self.expired = False
-        self.is_started = False  # the response's header fields were sent
-        self.is_gone = False  # the stream is closed
-        self.is_running = False  # counted in `session.running`
-        self.has_remote_end = False
+        self._stream_state = states.STREAM_OPEN
+        self._request_state = states.REQUEST_READING
+        self._response_state = states.RESPONSE_NONE
+        self._handler_state = states.HANDLER_NONE
         self.input, self.output = ReceivedBytes(self.accounts.calls), UnsentBytes()
         self._handler: StreamHandler | None = None
         self._claim: Claim | None = None  # for the message being received, and a unary request until its answer
         self._pending_bytes = 0  # of a unary call: its fixed cost, and its request unless `_claim` covers it
-        self._is_ignoring = self._is_paused = self._is_writer_waiting = False
+        self._is_writer_waiting = False  # the handler must get `on_drain`
         self._trailers = _TRAILERS_OK
         self._begun_at = 0.0
 
@@ -98,6 +100,48 @@ class ServerStream:
         """If a handler dropped a cancelled call without answering it, the call ends here."""
         if self.is_running:
             self._stop_running()
+
+    # ---- states
+
+    @property
+    def closed(self) -> bool:
+        return self._stream_state == states.STREAM_GONE or self._response_state == states.RESPONSE_IMPOSED
+
+    @property
+    def answered(self) -> bool:
+        return self._response_state in (states.RESPONSE_ENDED, states.RESPONSE_IMPOSED)
+
+    @property
+    def is_started(self) -> bool:
+        return self._response_state != states.RESPONSE_NONE
+
+    @property
+    def is_running(self) -> bool:
+        return self._handler_state == states.HANDLER_RUNNING
+
+    @property
+    def is_gone(self) -> bool:
+        return self._stream_state == states.STREAM_GONE
+
+    @property
+    def has_remote_end(self) -> bool:
+        return self._stream_state == states.STREAM_HALF_CLOSED
+
+    def become_half_closed(self) -> None:
+        self._stream_state = change(self._stream_state, states.STREAM_HALF_CLOSED)
+
+    def become_gone(self, error: int) -> None:
+        self._stream_state = change(self._stream_state, states.STREAM_GONE)
+        self.error = int(error)
+
+    def check_invariants(self) -> None:
+        if self.answered:
+            assert self._request_state == states.REQUEST_OVER
+            assert self.queued_bytes or self.is_gone, "the status follows the last message at once"
+        if self._handler is not None:
+            assert self.streaming and self.is_running
+        if self._handler_state != states.HANDLER_NONE and not self.streaming:
+            assert self._request_state == states.REQUEST_OVER
 
     # ---- the interface for handlers
 
@@ -118,11 +162,12 @@ class ServerStream:
         return self.session.peer_common_name()
 
     def pause_reading(self) -> None:
-        self._is_paused = True
+        if self._request_state == states.REQUEST_READING:
+            self._request_state = change(self._request_state, states.REQUEST_PAUSED)
 
     def resume_reading(self) -> None:
-        if self._is_paused:
-            self._is_paused = False
+        if self._request_state == states.REQUEST_PAUSED:
+            self._request_state = change(self._request_state, states.REQUEST_READING)
             self.session.post(self, self.deliver)
 
     def respond(self, message: bytes | list[bytes]) -> None:
@@ -142,11 +187,11 @@ class ServerStream:
     def start(self) -> None:
         if not self.is_started and not self.closed:
             encoding = [] if self.encoding is None else [(b"grpc-encoding", self.encoding)]
-            self.session.send_fields(self, [*self._make_head(), *encoding])
+            self._send_head([*self._make_head(), *encoding])
 
     def start_plain(self, status: bytes, fields: Sequence[tuple[bytes, bytes]]) -> None:
         if not self.is_started and not self.closed and self.plain:
-            self.session.send_fields(self, [(b":status", status), *fields])
+            self._send_head([(b":status", status), *fields])
 
     def write(self, message: bytes | list[bytes]) -> bool:
         if self.closed or self.answered:
@@ -174,13 +219,14 @@ class ServerStream:
         if not self.closed:
             if self.answered:
                 raise InvariantError(f"call {self.path!r} is ended twice, now with code {code}")
-            self.answered = True
+            had_head = self.is_started
+            self._response_state = change(self._response_state, states.RESPONSE_ENDED)
             self.session.endpoint.deadlines.pop(self, None)
             if code or text:
                 self._trailers = [(b"grpc-status", b"%d" % code), (b"grpc-message", percent_encode(text))]
             self._count_end(code)
             if not self.queued_bytes:
-                self._send_end()
+                self._send_end(had_head=had_head)
         if not self.streaming:
             self._stop_running()
 
@@ -224,8 +270,8 @@ class ServerStream:
         return self._claim.is_granted
 
     def _on_granted(self) -> None:
-        if not self.streaming:
-            self._is_paused = False
+        if not self.streaming and self._request_state == states.REQUEST_PAUSED:
+            self._request_state = change(self._request_state, states.REQUEST_READING)
         self.session.post(self, self.deliver)
 
     def _release_claim(self) -> None:
@@ -243,7 +289,7 @@ class ServerStream:
         self._pending_bytes = size
 
     def _drop_upload(self) -> None:
-        self._is_ignoring = True
+        self._request_state = change(self._request_state, states.REQUEST_OVER)
         self.input.drop(len(self.input.data))
         if self.message is None:
             self._release_claim()
@@ -273,7 +319,7 @@ class ServerStream:
             self._count_pending()
 
     def handle_data(self, data: bytes, window_bytes: int) -> None:
-        if not self._is_ignoring:
+        if self._request_state != states.REQUEST_OVER:
             self.input.add(data, window_bytes)
             if self.input.granted_bytes:
                 self.session.uploaded_bytes += len(data)
@@ -289,7 +335,7 @@ class ServerStream:
         calls = self.accounts.calls
         if self._is_reading() and self.has_remote_end:
             self._handle_end()
-        elif self.closed or self._is_ignoring:
+        elif self.closed or self._request_state == states.REQUEST_OVER:
             return
         elif self.input.held_bytes > CALL_BYTES and calls.pool.maybe_shed(calls, 0):
             self.shed()
@@ -297,7 +343,7 @@ class ServerStream:
             self.session.h2.increment_flow_control_window(size, self.id)
 
     def _is_reading(self) -> bool:
-        return not (self.closed or self._is_ignoring or self._is_paused)
+        return self._request_state == states.REQUEST_READING and not self.closed
 
     def _take_message(self) -> bytes | None:
         """Return the next message if it is complete. End the call if it is not acceptable."""
@@ -333,7 +379,7 @@ class ServerStream:
                 self.session.conduct.count_glitch(limits.BAD_COMPRESSION_COST)
                 return None
             if not self.streaming and len(message) > CALL_BYTES and not self._maybe_claim(len(message)):
-                self._is_paused = True  # it waits in its compressed form
+                self.pause_reading()  # it waits in its compressed form
                 return None
         self.input.drop(PREFIX.size + size)
         if self._claim is not None and (self.streaming or not self._claim.is_granted):
@@ -343,7 +389,7 @@ class ServerStream:
         return message
 
     def _handle_end(self) -> None:
-        self._is_ignoring = True
+        self._request_state = change(self._request_state, states.REQUEST_OVER)
         if self.input.data:
             self._refuse(outcome.TRUNCATED)
         elif self._handler is not None:
@@ -375,11 +421,11 @@ class ServerStream:
             self._handler = self.session.bridge(self) if self._method is None else self._method.handler(self)
         finally:
             if self._handler is None:
-                self._is_ignoring = True
+                self._request_state = change(self._request_state, states.REQUEST_OVER)
                 self._stop_running()
 
     def _start_running(self) -> None:
-        self.is_running = True
+        self._handler_state = change(self._handler_state, states.HANDLER_RUNNING)
         self.session.running += 1
         if self._method is not None:
             self._method.count_begun(self.metadata(b"client-api-version"))
@@ -387,7 +433,7 @@ class ServerStream:
 
     def _stop_running(self) -> None:
         if self.is_running:
-            self.is_running = False
+            self._handler_state = change(self._handler_state, states.HANDLER_ENDED)
             self.session.running -= 1
             self.session.zombies -= self.is_gone
         self._release_claim()
@@ -423,8 +469,12 @@ class ServerStream:
     def end_late(self) -> None:
         """3.5.1 translates the deadline error of a unary handler; that of a stream reaches the client as Unknown."""
         if not self.closed:
-            self.fail(UNKNOWN if self.streaming else DEADLINE_EXCEEDED, "context deadline exceeded")
-            self.expired = self.closed = True
+            self.impose_end(UNKNOWN if self.streaming else DEADLINE_EXCEEDED, "context deadline exceeded")
+
+    def impose_end(self, code: int, text: str) -> None:
+        """Answer in the handler's place."""
+        self.finish(code, text)
+        self._response_state = change(self._response_state, states.RESPONSE_IMPOSED)
 
     def send_frame(self, room_bytes: int) -> None:
         self.session.h2.send_data(self.id, self.output.take(room_bytes))
@@ -432,17 +482,21 @@ class ServerStream:
             self._is_writer_waiting = False
             self.session.post(self, self.handle_drain)
         if self.answered and not self.queued_bytes:
-            self._send_end()
+            self._send_end(had_head=True)
 
     def _make_head(self) -> Fields:
         return [(b":status", b"200"), (b"content-type", self._request.content_type or b"")]
 
-    def _send_end(self) -> None:
-        if self.plain and self.is_started:
+    def _send_head(self, fields: Fields) -> None:
+        self._response_state = change(self._response_state, states.RESPONSE_STARTED)
+        self.session.send_fields(self, fields, is_first=True, is_last=False)
+
+    def _send_end(self, *, had_head: bool) -> None:
+        if self.plain and had_head:
             self.session.h2.end_stream(self.id)
         else:
-            head = [] if self.is_started else self._make_head()
-            self.session.send_fields(self, [*head, *self._trailers], is_last=True)
+            head = [] if had_head else self._make_head()
+            self.session.send_fields(self, [*head, *self._trailers], is_first=not had_head, is_last=True)
         if self.has_remote_end:
             self.session.end_call(self, ErrorCodes.NO_ERROR)
         else:
