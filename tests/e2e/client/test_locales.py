@@ -4,12 +4,10 @@ import hashlib
 import json
 import os
 import pty
-import re
 import select
 import shutil
 import signal
 import subprocess
-import sys
 import termios
 from base64 import b64decode
 from pathlib import Path
@@ -19,7 +17,7 @@ import pytest
 from tests.support.harness import clean_environment, start_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
-from tests.support.reference import REPOSITORY, reference_binary
+from tests.support.reference import reference_binary
 
 pytestmark = [pytest.mark.slow, pytest.mark.sample]
 
@@ -27,8 +25,7 @@ TEXT = "größe€日本".encode()
 # Not UTF-8. Big5 has two codes for one character (A2CC, A451). Python's tables lack GBK's 80, and differ from the C
 # library's for EUC-JP's 8FA2B7.
 RAW = TEXT + b"-\xa2\xcc\xa4\x51-\x80-\x8f\xa2\xb7-\xf6\xff."
-SOURCES = REPOSITORY / "src/etcdkit/cli"
-LOCALES = ["BIG5", "GBK", "EUC-JP", "ISO-8859-1", "C", "C.UTF-8"]
+LOCALES = ["BIG5", "ISO-8859-1", "C", "C.UTF-8"]
 PATIENT = dict.fromkeys(("ETCDCTL_COMMAND_TIMEOUT", "ETCDCTL_DIAL_TIMEOUT"), f"{PATIENCE_SECONDS}s")
 PATIENT_V2 = (f"--timeout={PATIENCE_SECONDS}s", f"--total-timeout={PATIENCE_SECONDS}s")
 
@@ -40,13 +37,17 @@ def locale(request, tmp_path_factory):
         return None
     if request.param.startswith("C"):
         return {"LC_ALL": request.param, "PYTHONUTF8": "0"}
+    variables = make_locale(request.param, tmp_path_factory.mktemp("locale"))
+    return variables | {"PYTHONUTF8": "1"} if request.param == "BIG5" else variables
+
+
+def make_locale(encoding, folder):
     if not shutil.which("localedef") or not os.path.exists("/usr/share/i18n/locales/POSIX"):
         pytest.skip("needs localedef, and Debian's package locales")
-    folder = tmp_path_factory.mktemp("locale")
     # It warns of the categories that POSIX does not define.
-    subprocess.run(["localedef", "-c", "-i", "POSIX", "-f", request.param, folder / "legacy"], capture_output=True)
+    subprocess.run(["localedef", "-c", "-i", "POSIX", "-f", encoding, folder / "legacy"], capture_output=True)
     variables = {"LOCPATH": str(folder), "LC_ALL": "legacy"}
-    assert subprocess.check_output(["locale", "charmap"], env=variables, text=True).strip() == request.param
+    assert subprocess.check_output(["locale", "charmap"], env=variables, text=True).strip() == encoding
     return variables
 
 
@@ -67,7 +68,9 @@ class Shell:
     def start(self, *words, program="etcdctl", stdin=subprocess.PIPE, **variables):
         command, pipe = [self.find(program), *words], subprocess.PIPE
         env = self.variables | variables
-        return subprocess.Popen(command, stdin=stdin, stdout=pipe, stderr=pipe, env=env, cwd=self.folder)
+        files = {"stdin": stdin, "stdout": pipe, "stderr": pipe}
+        # In a new session, a prompt cannot reach the terminal of the developer.
+        return subprocess.Popen(command, env=env, cwd=self.folder, start_new_session=True, **files)
 
     def run(self, *words, given=b"", fails=False, **options):
         """Return the output, or the errors of a command that must fail."""
@@ -162,7 +165,9 @@ def test_ctrl_c_at_a_password_restores_the_echo(tmp_path):
     with (
         open(keyboard),
         open(terminal),
-        subprocess.Popen(command, stdin=terminal, stdout=subprocess.PIPE, env=clean_environment()) as asking,
+        subprocess.Popen(
+            command, stdin=terminal, stdout=subprocess.PIPE, env=clean_environment(), start_new_session=True
+        ) as asking,
     ):
         try:
             read_until(asking, b"Password: ")
@@ -210,21 +215,21 @@ def test_passwords(shell, tmp_path):
             assert termios.tcgetattr(terminal)[3] & termios.ECHO
 
 
-def test_arguments_without_proc(locale):
-    if not locale:
-        pytest.skip("upstream does not decode its arguments")
-    code = """
-import builtins, os
-from etcdkit.cli.common import raw_arguments, session
-raw_arguments.open = lambda *_: builtins.open("/missing")
-os.write(1, b" ".join(map(os.fsencode, session.read_arguments())))
-"""
-    word = RAW.replace(b"\xa2\xcc", b"")  # Only the kernel can tell Big5's two codes apart.
+@pytest.mark.parametrize(
+    ("encoding", "word", "is_kept"),
+    [
+        ("GBK", "日本".encode("gbk"), True),
+        ("EUC-JP", "日本".encode("euc_jp"), True),
+        ("BIG5", b"ascii", True),
+        ("BIG5", b"\xa2\xcc", False),
+        ("GBK", b"\x80", False),
+        ("EUC-JP", b"\x8f\xa2\xb7", False),
+    ],
+)
+def test_an_argument_keeps_its_bytes_or_is_refused(encoding, word, is_kept, tmp_path):
+    variables = clean_environment(make_locale(encoding, tmp_path))
+    command = [ours_binary("etcdutl"), "snapshot", "status", word]
 
-    assert subprocess.check_output([sys.executable, "-c", code, "a", word], env=locale) == b"a " + word
+    errors = subprocess.run(command, env=variables, cwd=tmp_path, capture_output=True).stderr
 
-
-def test_the_commands_never_convert_by_the_locale():
-    files = [path for name in ("common", "etcdctl*", "etcdutl") for path in SOURCES.glob(f"{name}/**/*.py")]
-
-    assert files and not [path for path in files if re.search(r"os\.fs(en|de)code\(", path.read_text())]
+    assert (word in errors, b"set PYTHONUTF8=1" in errors) == (is_kept, not is_kept)

@@ -14,7 +14,7 @@ import signal
 import sys
 from typing import TYPE_CHECKING, TextIO
 
-from etcdkit.base.go.text import to_bytes, to_system_text
+from etcdkit.base.go.text import to_bytes
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
@@ -47,23 +47,14 @@ def die_of_closed_output() -> None:
 def print_error(text: str) -> None:
     """Write to standard error, after flushing standard output."""
     sys.stdout.flush()
-    sys.stderr.buffer.write(to_bytes(keep_directory_bytes(text)))
+    sys.stderr.buffer.write(to_bytes(text))
     sys.stderr.flush()
-
-
-def keep_directory_bytes(text: str) -> str:
-    """Prepare a message that may have an absolute path. Python decodes the working directory in it by the locale."""
-    try:
-        return text.replace(os.getcwd(), to_system_text(os.getcwdb()))
-    except OSError:  # It was removed.
-        return text
 
 
 def safe_message(text: str) -> str:
     """Return `safe_text`, but keep the bytes that a legacy locale can print: a path must stay usable."""
     from etcdkit.base.display.key_text import safe_text  # it loads compiled code, which a start does not need
 
-    text = keep_directory_bytes(text)
     as_shown = to_bytes(text).decode(sys.getfilesystemencoding(), "surrogateescape")
     return text if as_shown.isprintable() else safe_text(text)
 

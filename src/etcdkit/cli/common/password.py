@@ -6,18 +6,11 @@ answers in.
 
 from __future__ import annotations
 
+import os
 import signal
 import sys
-import threading
-from collections.abc import Iterator
-from contextlib import contextmanager
-from typing import Final
 
-from etcdkit.base.go.text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
-
-# The position of lflag in the list of `termios.tcgetattr`.
-LOCAL_MODES: Final = 3
 
 
 def read_password(name: str, *, interactive: bool) -> bytes:
@@ -35,10 +28,7 @@ def read_password(name: str, *, interactive: bool) -> bytes:
 def ask(question: str) -> bytes:
     """Ask for one line without showing the input."""
     if sys.stdin.isatty():
-        try:
-            return _ask_terminal(question)
-        except EOFError:
-            raise Exit(BAD_ARGS, "failed to ask password: EOF") from None
+        return _ask_terminal(question)
     sys.stdout.write(question)
     sys.stdout.flush()
     line = sys.stdin.buffer.readline()
@@ -48,43 +38,19 @@ def ask(question: str) -> bytes:
 
 
 def _ask_terminal(question: str) -> bytes:
-    """`getpass` decodes by the locale, so it refuses or changes some bytes. Only Windows' console gives text."""
-    if sys.platform == "win32":
-        from getpass import getpass
+    from getpass import getpass
 
-        return to_bytes(getpass(question, stream=sys.stdout))
-    with _hidden_input():
-        print(question, end="", flush=True)
-        line = sys.stdin.buffer.readline()
-    print(flush=True)
-    if not line:
-        raise EOFError
-    return line.rstrip(b"\r\n")
-
-
-@contextmanager
-def _hidden_input() -> Iterator[None]:
-    """Turn the terminal's echo off. Ctrl-C may end the process without any clean-up, so it restores the echo first."""
-    import termios
-
-    before, handler = termios.tcgetattr(sys.stdin), signal.getsignal(signal.SIGINT)
-    is_interruptible = handler != signal.SIG_IGN and threading.current_thread() is threading.main_thread()
-    silent = list(before)
-    silent[LOCAL_MODES] &= ~termios.ECHO
-
-    def restore() -> None:
-        termios.tcsetattr(sys.stdin, termios.TCSAFLUSH, before)
-        if is_interruptible:
-            signal.signal(signal.SIGINT, handler)
-
-    def interrupt(*_: object) -> None:
-        restore()
-        signal.raise_signal(signal.SIGINT)
-
-    if is_interruptible:
-        signal.signal(signal.SIGINT, interrupt)
+    # Ctrl-C usually ends the process at once. Here it must raise first, so that `getpass` restores the echo.
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
-        termios.tcsetattr(sys.stdin, termios.TCSAFLUSH, silent)
-        yield
+        return os.fsencode(getpass(question, sys.stdout))
+    except EOFError:
+        raise Exit(BAD_ARGS, "failed to ask password: EOF") from None
+    except UnicodeError:
+        raise Exit(BAD_ARGS, "failed to ask password: it is no text in the locale's encoding; use a pipe") from None
+    except KeyboardInterrupt:
+        signal.signal(signal.SIGINT, handler)
+        signal.raise_signal(signal.SIGINT)
+        raise
     finally:
-        restore()
+        signal.signal(signal.SIGINT, handler)

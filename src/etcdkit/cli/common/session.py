@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, TypeVar
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.go.text import to_bytes, to_system_text
@@ -18,14 +19,19 @@ if TYPE_CHECKING:
 
 SettingsT = TypeVar("SettingsT")
 
+# These have two codes for some characters, so `os.fsencode` can return other bytes than the process got.
+AMBIGUOUS_ENCODINGS: Final = ("big5", "big5hkscs", "gb18030")
+
 
 def read_arguments() -> list[str]:
-    """Return the process's arguments, as `to_system_text` gives them."""
-    if sys.getfilesystemencoding() == "utf-8":
-        return sys.argv[1:]
-    from etcdkit.cli.common.raw_arguments import read_raw_arguments
-
-    return [to_system_text(raw) for raw in read_raw_arguments()]
+    """Return the process's arguments, as `to_system_text` gives them. Raise Exit if their bytes are not known."""
+    words, encoding = sys.argv[1:], sys.getfilesystemencoding()
+    if encoding == "utf-8":
+        return words
+    if encoding not in AMBIGUOUS_ENCODINGS or all(word.isascii() for word in words):
+        with suppress(UnicodeEncodeError):
+            return [to_system_text(os.fsencode(word)) for word in words]
+    raise Exit(BAD_ARGS, f"the locale's encoding {encoding} could change the bytes of an argument; set PYTHONUTF8=1")
 
 
 def read_environment() -> Mapping[str, str]:

@@ -9,7 +9,6 @@ from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding
 from etcdkit.admin.doctor.diagnosis import Diagnosis, examine
 from etcdkit.base.go.text import join_escapes
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
-from etcdkit.cli.common.output import keep_directory_bytes
 from etcdkit.cli.etcdctl.session import Session
 
 # The exit codes that monitoring systems expect of a check.
@@ -52,7 +51,7 @@ def _severity(finding: Finding) -> str:
 
 
 def _command(finding: Finding) -> str:
-    return join_escapes(keep_directory_bytes(finding.command))
+    return join_escapes(finding.command)
 
 
 def _format_text(found: Diagnosis) -> str:
