@@ -163,10 +163,10 @@ def test_text_that_would_end_a_member_of_3_7_is_refused(tmp_path):
         wait_agreed(members)
 
 
-def test_a_cluster_without_upstream_members_accepts_such_text(tmp_path):
+def test_a_cluster_without_upstream_members_refuses_such_text_too(tmp_path):
     binaries, flags = [binary_of(OURS)] * 2, ["--behave-as=3.7"]
     with start_etcd_cluster(tmp_path, 2, binaries=binaries, flags=flags, steady=True) as cluster:
         for member, name in zip(cluster.members, (b"\xfe", b"\xff"), strict=True):
             with Client(member.endpoint) as client:
                 # A member refuses it until it has had a request from the other one, which shows its program.
-                wait_until(lambda: client.status("Auth/RoleAdd", field(1, name)) == (0, ""))  # noqa: B023
+                wait_until(lambda: client.status("Auth/RoleAdd", field(1, name))[1].endswith("invalid UTF-8"))  # noqa: B023

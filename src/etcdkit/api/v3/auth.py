@@ -74,18 +74,13 @@ class AuthApi:
 
     def _proposing(self, kind: int, request_type: type[Message]) -> Callable[[Call], None]:
         def propose(call: Call, request: Any) -> None:
-            self._check_proposal(request)
+            self._auth.check_proposal(request)
             self._dispatcher.propose(call, kind, request, request.SerializeToString())
 
         return unary(request_type.FromString, propose)
 
-    def _check_proposal(self, request: Any) -> None:
-        """Members of etcdkit can read every request, so a cluster of them accepts what earlier releases did."""
-        if self._may_have_upstream_peers():
-            self._auth.check_proposal(request)
-
     def _grant_permission(self, call: Call, request: rpc_pb2.AuthRoleGrantPermissionRequest) -> None:
-        self._check_proposal(request)
+        self._auth.check_proposal(request)
         self._dispatcher.answer_later(call, self._grant_if_effective(call, request))
 
     async def _grant_if_effective(self, call: Call, request: rpc_pb2.AuthRoleGrantPermissionRequest) -> bytes:
@@ -100,7 +95,7 @@ class AuthApi:
     # -- requests with passwords
 
     def _user_add(self, call: Call, request: rpc_pb2.AuthUserAddRequest) -> None:
-        self._check_proposal(request)
+        self._auth.check_proposal(request)
         password, request.password = request.password, b""
         if request.options.no_password:
             self._dispatcher.propose(call, kinds.AUTH_USER_ADD, request, request.SerializeToString())
@@ -110,7 +105,7 @@ class AuthApi:
 
     def _change_password(self, call: Call, request: rpc_pb2.AuthUserChangePasswordRequest) -> None:
         """Without a password, store the hash of the request. If that is empty too, password login is disabled."""
-        self._check_proposal(request)
+        self._auth.check_proposal(request)
         password, request.password = request.password, b""
         if not password:
             self._dispatcher.propose(call, kinds.AUTH_USER_CHANGE_PASSWORD, request, request.SerializeToString())
