@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcdkit.cli.common import usage_report
+from etcdkit.cli.common import progress_line
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run as etcdctl
 from etcdkit.cli.etcdutl.main import run as etcdutl
@@ -53,7 +53,7 @@ def test_a_member_its_snapshot_and_its_directory_agree(whose, tmp_path, capsys, 
             "total": {"keys": 2, "bytes": 250},
         }
         assert "\\x2f\\x61\\x2f |" in output(etcdctl, at, "usage", "--hex", "-w=table")
-        monkeypatch.setattr(usage_report, "LOG_SECONDS", 0)
+        monkeypatch.setattr(progress_line, "LOG_SECONDS", 0)
         etcdctl([at, "usage"])
         assert capsys.readouterr().err == "read 3 of 3 keys\n"
         output(etcdctl, at, "snapshot", "save", tmp_path / "saved.db")

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
-import time
-from typing import Any, Final
+from typing import Any
 
 from etcdkit.base.go.text import hex_bytes, human_bytes, quote, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
@@ -13,9 +12,6 @@ from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.common.printer.table import table_lines
 from etcdkit.client.usage.tally import UsageReport, UsageRow, UsageTally
-
-TERMINAL_SECONDS: Final = 0.5
-LOG_SECONDS: Final = 5.0
 
 
 def make_tally(flags: ParsedFlags, prefix: bytes) -> UsageTally:
@@ -29,33 +25,6 @@ def make_tally(flags: ParsedFlags, prefix: bytes) -> UsageTally:
         raise Exit(BAD_ARGS, "--delimiter must not be empty")
     check_format(flags.string("write-out"), ("simple", "table", "json"))
     return UsageTally(prefix, depth=depth, delimiter=delimiter, rows_max=limit or sys.maxsize)
-
-
-class ProgressLine:
-    """Tells on standard error how far a long read is: in one line on a terminal, else in a line now and then."""
-
-    def __init__(self) -> None:
-        self._is_terminal = sys.stderr.isatty()
-        self._pause_seconds = TERMINAL_SECONDS if self._is_terminal else LOG_SECONDS
-        self._due = time.monotonic() + self._pause_seconds
-        self._width = 0
-
-    def show(self, text: str) -> None:
-        if time.monotonic() >= self._due:
-            self._due = time.monotonic() + self._pause_seconds
-            self._write(text)
-
-    def close(self) -> None:
-        if self._width:
-            self._write("")
-
-    def _write(self, text: str) -> None:
-        if self._is_terminal:
-            sys.stderr.write(f"{text:{self._width}}\r")
-            self._width = len(text)
-        else:
-            sys.stderr.write(f"{text}\n")
-        sys.stderr.flush()
 
 
 def print_report(report: UsageReport, format_: str, *, has_history: bool, is_hex: bool = False) -> None:

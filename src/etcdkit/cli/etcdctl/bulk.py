@@ -13,6 +13,7 @@ from etcdkit.admin.keys.bulk import BulkClient
 from etcdkit.base.display.key_text import key_text
 from etcdkit.base.go.text import hex_bytes
 from etcdkit.cli.common.printer.choice import check_format
+from etcdkit.cli.common.progress_line import ProgressLine
 from etcdkit.cli.etcdctl.progress_bar import REFRESH_SECONDS, ProgressBar, terminal_columns
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.keys.reader import Item, KeyReader
@@ -64,9 +65,8 @@ class StepProgress:
 
     def __init__(self, *, has_output: bool) -> None:
         self._is_wanted = sys.stderr.isatty() and not (has_output and sys.stdout.isatty())
-        self._due = time.monotonic() + REFRESH_SECONDS
+        self._line = ProgressLine(REFRESH_SECONDS)
         self._bars: dict[str, ProgressBar] = {}
-        self._width = 0
 
     def show(self, step: str, done: int, total: int) -> None:
         if not self._is_wanted:
@@ -74,15 +74,8 @@ class StepProgress:
         now = time.monotonic()
         if step not in self._bars:
             self._bars[step] = ProgressBar(max(total, 1), began=now, columns=terminal_columns() - len(step) - 1)
-        if now >= self._due:
-            self._due = now + REFRESH_SECONDS
-            self._write(step + self._bars[step].text(done, now).removeprefix("\r"))
+        if self._line.is_due:
+            self._line.show(step + self._bars[step].text(done, now).removeprefix("\r"))
 
     def close(self) -> None:
-        if self._width:
-            self._write("")
-
-    def _write(self, text: str) -> None:
-        sys.stderr.write(text.ljust(self._width) + "\r")
-        sys.stderr.flush()
-        self._width = len(text)
+        self._line.close()

@@ -10,7 +10,8 @@ from etcdkit.base.display.key_text import safe_text
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go.text import human_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
-from etcdkit.cli.common.usage_report import ProgressLine, make_tally, print_report
+from etcdkit.cli.common.progress_line import ProgressLine
+from etcdkit.cli.common.usage_report import make_tally, print_report
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.usage.scan import is_filled_by_history
 from etcdkit.client.usage.tally import UsageReport

@@ -15,7 +15,8 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.base.go.text import to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.common.usage_report import ProgressLine, make_tally, print_report
+from etcdkit.cli.common.progress_line import ProgressLine
+from etcdkit.cli.common.usage_report import make_tally, print_report
 from etcdkit.cli.etcdutl.database_file import check_exists
 from etcdkit.cli.etcdutl.served_keys import open_keys
 from etcdkit.cli.etcdutl.session import OfflineSession
