@@ -1,11 +1,9 @@
-"""Chooses the working directory and the default data directory, so that the volumes of other images are found.
+"""Chooses the default data directory, so that the volumes of other images are found.
 
     image                         working directory    default data directory
     upstream's                    /var/lib/etcd        NAME.etcd in the working directory
     upstream's, up to 3.5.6       /                    the same
-    this one                      /                    /var/lib/etcdkit/data
-
-A WORKDIR could serve only one of the two working directories. /var/lib/etcd exists here only if a mount creates it.
+    this one                      /var/lib/etcd        /var/lib/etcdkit/data
 
 These rules are frozen, because they decide where existing data is found. A new layout gets only the refusal to start
 empty. tests/clients/test_image_paths.py has all choices as a table.
@@ -16,13 +14,13 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Sequence
 from glob import escape, glob
 from pathlib import Path
 
 ROOT = Path("/")
 UPSTREAM_DIR = Path("/var/lib/etcd")
 DATA_DIR = Path("/var/lib/etcdkit/data")
+ADVICE = "set data-dir to the absolute path of the one that you want"
 
 
 def has_data(folder: Path) -> bool:
@@ -61,48 +59,11 @@ class Mounts:
             sys.exit(f"etcd: cannot find the volumes: {reason}; set data-dir to an absolute path")
 
 
-def count_found(base: Path, paths: Sequence[str]) -> int:
-    """Count the parts of the relative paths that exist below `base`. A new file counts by its folders."""
-    count = 0
-    for path in paths:
-        if os.path.isabs(path):
-            continue
-        found = base
-        for part in Path(path).parts:
-            found /= part
-            if not os.path.exists(found):
-                break  # the value of a put can have thousands of slashes
-            count += part != ".."
-    return count
-
-
-def choose_working_dir(mounts: Mounts, paths: Sequence[str], data_dir: str = "") -> Path:
-    """Existing data decides first, then the other paths. Without either, upstream's directory must be a volume."""
-    current = Path.cwd()
-    if current not in (ROOT, UPSTREAM_DIR) or not os.path.isdir(UPSTREAM_DIR):
-        return current
-    if data_dir and not os.path.isabs(data_dir):
-        for base in (current, UPSTREAM_DIR, ROOT):
-            if has_data(base / data_dir):
-                return base
-    here, there = (count_found(base, [data_dir, *paths]) for base in (current, UPSTREAM_DIR))
-    if there > here or (here == 0 and mounts.is_on_volume(UPSTREAM_DIR) and os.access(UPSTREAM_DIR, os.X_OK)):
-        return UPSTREAM_DIR
-    return current
-
-
-def enter_working_dir_of_tool(mounts: Mounts) -> None:
-    """For etcdctl and etcdutl, where any word may be a path."""
-    if os.environ.get("PWD") == os.getcwd():
-        return  # started by a shell, whose next command looks for the files here
-    words = [word.partition("=")[2] if word.startswith("-") else word for word in sys.argv[1:]]
-    words += [value for name, value in os.environ.items() if name.startswith("ETCDCTL_")]
-    enter(choose_working_dir(mounts, words))
-
-
-def enter(folder: Path) -> None:
-    if folder != Path.cwd():  # a user may lack access to the directory that it was started in
-        os.chdir(folder)
+def check_relative_data_dir(given: Path) -> None:
+    """Exit if an image whose working directory is / has left data at this path. It must not be passed over."""
+    other = ROOT / given
+    if Path.cwd() == UPSTREAM_DIR and has_data(other) and not (given.exists() and given.samefile(other)):
+        sys.exit(f"etcd: {other} has data of etcd, but this member would use {given.absolute()}; {ADVICE}")
 
 
 def choose_data_dir(mounts: Mounts, name: str, *, prefers_working_dir: bool) -> Path:
@@ -113,6 +74,8 @@ def choose_data_dir(mounts: Mounts, name: str, *, prefers_working_dir: bool) -> 
         folders.insert(0, current / f"{name}.etcd")
     if found := [folder for folder in folders if has_data(folder)]:
         for other in sorted({folder for folder in found if not folder.samefile(found[0])}):
+            if prefers_working_dir and current == UPSTREAM_DIR:  # started in /, it may have used the other one
+                sys.exit(f"etcd: both {found[0]} and {other} have data of etcd; {ADVICE}")
             print(f"etcd: using {found[0]}, although {other} has data too; choose with data-dir", file=sys.stderr)
         return found[0]
     mounted = [folder for folder in folders if os.path.exists(folder)]

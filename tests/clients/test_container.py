@@ -206,16 +206,6 @@ def test_a_configuration_file_without_a_data_directory_gets_the_volume_or_existi
         assert start(image, ETCD_CONFIG_FILE="etcd.yaml")[1] == str(folder)
 
 
-def test_a_relative_data_directory_is_where_its_data_is(image):
-    (image / "upstream").mkdir()
-    (image / "data").mkdir()
-    assert start(image, ETCD_DATA_DIR="data")[1] == f"{image}/data"
-
-    for folder in (image / "upstream/data", image / "data"):
-        (folder / "member").mkdir(parents=True)
-        assert start(image, ETCD_DATA_DIR="data")[1] == str(folder)
-
-
 def test_the_entrypoint_takes_a_command_line_or_the_arguments_of_etcd(image):
     def run(*words):
         command = [here(word, image) for word in (*json.loads(instructions("ENTRYPOINT")[0]), *words)]

@@ -1,6 +1,6 @@
-"""The image's choices of paths, as one table. It needs neither a container nor the right to mount.
+"""The image's choices of the data directory, as one table. It needs neither a container nor the right to mount.
 
-The image's programs get real files below a temporary root, and a mount table that the test writes. test_container.py
+The image's `etcd` gets real files below a temporary root, and a mount table that the test writes. test_container.py
 checks how real mounts are recognised, and the choice of the user.
 """
 
@@ -10,9 +10,7 @@ import os
 import runpy
 import shlex
 import sys
-import tracemalloc
 from dataclasses import dataclass
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -34,7 +32,7 @@ class Case:
     """A container, and what its program chooses. Lists of paths are written as in a shell."""
 
     command: str = "etcd"
-    started_in: str = "/"
+    started_in: str = UPSTREAM
     volumes: str = ""
     read_only: str = ""  # more volumes
     data: str = ""  # folders with the data of a member
@@ -43,7 +41,6 @@ class Case:
     file: str = "/conf/etcd.yaml"  # a configuration file with the name, and no data directory
     has_table: bool = True
 
-    working_dir: str = ""  # empty if the program stays where it was started
     default: str = ""  # the default data directory; empty if there is none
     warned_of: str = ""
     refusal: str = ""
@@ -57,17 +54,13 @@ CASES = {
     # A new member takes a folder that exists, then a volume, then the image's own directory.
     "no volume": Case(default=DEFAULT),
     "our volume": Case(volumes=STATE, default=DEFAULT),
-    "upstream's volume": Case(volumes=UPSTREAM, working_dir=UPSTREAM, default=IN_UPSTREAM),
-    "both volumes": Case(volumes=f"{STATE} {UPSTREAM}", working_dir=UPSTREAM, default=IN_UPSTREAM),
+    "upstream's volume": Case(volumes=UPSTREAM, default=IN_UPSTREAM),
+    "both volumes": Case(volumes=f"{STATE} {UPSTREAM}", default=IN_UPSTREAM),
     "upstream's volume is read-only": Case(read_only=UPSTREAM, default=DEFAULT),
     "a mount below upstream's directory": Case(volumes=f"{UPSTREAM}/pki", default=DEFAULT),
     "a volume at NAME.etcd": Case(volumes="/x.etcd", default="/x.etcd"),
-    "a volume at NAME.etcd beside upstream's": Case(
-        volumes=f"/x.etcd {UPSTREAM}", working_dir=UPSTREAM, default="/x.etcd"
-    ),
-    "an empty default beside upstream's volume": Case(
-        volumes=UPSTREAM, folders=DEFAULT, working_dir=UPSTREAM, default=DEFAULT
-    ),
+    "a volume at NAME.etcd beside upstream's": Case(volumes=f"/x.etcd {UPSTREAM}", default="/x.etcd"),
+    "an empty default beside upstream's volume": Case(volumes=UPSTREAM, folders=DEFAULT, default=DEFAULT),
     "a volume as the working directory": Case(started_in="/site", volumes="/site", default="/site/x.etcd"),
     "it gives way to upstream's": Case(started_in="/site", volumes=f"/site {UPSTREAM}", default=IN_UPSTREAM),
     "it gives way to ours": Case(started_in="/site", volumes=f"/site {STATE}", default=DEFAULT),
@@ -92,52 +85,41 @@ CASES = {
     "the choice outlasts the change of user": Case("ETCDKIT_DEFAULT_DATA_DIR=/chosen etcd", default="/chosen"),
     # With a configuration file, or an empty data-dir, the working directory comes first.
     "a file": Case(WITH_FILE, default=DEFAULT),
-    "a file, and upstream's volume": Case(WITH_FILE, volumes=UPSTREAM, working_dir=UPSTREAM, default=IN_UPSTREAM),
+    "a file, and upstream's volume": Case(WITH_FILE, volumes=UPSTREAM, default=IN_UPSTREAM),
     "a file, and three volumes": Case(
         WITH_FILE, started_in="/site", volumes=f"/site {STATE} {UPSTREAM}", default="/site/x.etcd"
     ),
-    "a file, and data in two places": Case(WITH_FILE, data=f"/x.etcd {DEFAULT}", default="/x.etcd", warned_of=DEFAULT),
-    "a file by a variable": Case(
-        "ETCD_CONFIG_FILE=/conf/etcd.yaml etcd", data=f"/x.etcd {DEFAULT}", default="/x.etcd", warned_of=DEFAULT
+    "a file, and data in the root": Case(WITH_FILE, volumes=UPSTREAM, data="/x.etcd", default="/x.etcd"),
+    "a file, and data in two places": Case(
+        WITH_FILE, data=f"/x.etcd {DEFAULT}", refusal=f"both {DEFAULT} and /x.etcd have data"
     ),
-    "a file below the root": Case(
-        "etcd --config-file=conf/etcd.yaml", volumes=UPSTREAM, data="/x.etcd", default="/x.etcd"
+    "the same by a variable, started in the root": Case(
+        "ETCD_CONFIG_FILE=/conf/etcd.yaml etcd",
+        started_in="/",
+        data=f"/x.etcd {DEFAULT}",
+        default="/x.etcd",
+        warned_of=DEFAULT,
     ),
     "a file in upstream's": Case(
         "etcd --config-file=a.yaml",
         volumes=UPSTREAM,
         file=f"{UPSTREAM}/a.yaml",
-        working_dir=UPSTREAM,
         default=IN_UPSTREAM,
     ),
     "a file that is missing": Case("etcd --config-file=/missing.yaml"),
-    "an empty data-dir": Case("etcd --data-dir=", data=f"/x.etcd {DEFAULT}", default="/x.etcd", warned_of=DEFAULT),
-    # A relative path decides the working directory: data first, then what else exists, then upstream's volume.
-    "a new data-dir": Case("etcd --data-dir=data"),
-    "a new data-dir, and upstream's volume": Case("etcd --data-dir=data", volumes=UPSTREAM, working_dir=UPSTREAM),
-    "a data-dir that is a volume": Case("etcd --data-dir=data", volumes=f"{UPSTREAM} /data"),
-    "a data-dir with data in upstream's": Case(
-        "ETCD_DATA_DIR=data etcd", folders="/data", data=f"{UPSTREAM}/data", working_dir=UPSTREAM
+    "an empty data-dir": Case(
+        "etcd --data-dir=", started_in="/", data=f"/x.etcd {DEFAULT}", default="/x.etcd", warned_of=DEFAULT
     ),
-    "a data-dir with data in both": Case("etcd --data-dir=data", data=f"/data {UPSTREAM}/data"),
-    "the same, started in upstream's": Case("etcd --data-dir=data", started_in=UPSTREAM, data=f"/data {UPSTREAM}/data"),
-    "a data-dir with data in the root": Case(
-        "etcd --data-dir=data", started_in=UPSTREAM, data="/data", working_dir="/"
+    # A relative data-dir is in the working directory, and data below / is not passed over.
+    "a new data-dir": Case("etcd --data-dir=data", folders="/data"),
+    "a data-dir with data": Case("ETCD_DATA_DIR=data etcd", data=f"{UPSTREAM}/data"),
+    "a data-dir with data in the root": Case("etcd --data-dir=a/b/c", data="/a/b/c", refusal="/a/b/c has data"),
+    "a data-dir with data in both": Case(
+        "etcd --data-dir=data", data=f"/data {UPSTREAM}/data", refusal=f"this member would use {UPSTREAM}/data"
     ),
-    "a data-dir in a chosen working directory": Case(
-        "etcd --data-dir=data", started_in="/site", data=f"{UPSTREAM}/data"
-    ),
-    "certificates below the root": Case(
-        "etcd --data-dir=/data --cert-file=pki/a.pem", volumes=UPSTREAM, folders="/pki"
-    ),
-    "certificates in upstream's": Case(
-        "etcd --data-dir=/data --cert-file=pki/a.pem", read_only=f"{UPSTREAM}/pki", working_dir=UPSTREAM
-    ),
-    "a key in a list of options": Case(
-        "etcd --data-dir=/data --auth-token=jwt,priv-key=pki/a.pem", volumes=UPSTREAM, folders="/pki"
-    ),
-    "a setting that is no path": Case("etcd --data-dir=/data --name=conf", volumes=UPSTREAM, working_dir=UPSTREAM),
-    "upstream's volume is locked": Case("etcd --data-dir=/data", volumes=UPSTREAM, locked=UPSTREAM),
+    "the same, started in the root": Case("etcd --data-dir=data", started_in="/", data=f"/data {UPSTREAM}/data"),
+    "a data-dir that leads to the root": Case("etcd --data-dir=../../../data", data="/data"),
+    "a data-dir in a chosen working directory": Case("etcd --data-dir=data", started_in="/site", data="/data"),
     # No member starts empty while a volume has other data.
     "data below another volume": Case(
         volumes="/bitnami/etcd", data="/bitnami/etcd/data", refusal=beside("/bitnami/etcd/data")
@@ -149,13 +131,11 @@ CASES = {
         volumes="'/my [data]'", data="'/my [data]'", refusal=beside("/my [data]")
     ),
     "a relative data-dir beside data": Case(
-        "etcd --data-dir=new", volumes="/old", data="/old", refusal=beside("/old", "/new")
+        "etcd --data-dir=new", volumes="/old", data="/old", refusal=beside("/old", f"{UPSTREAM}/new")
     ),
     "an absolute data-dir beside data": Case("etcd --data-dir=/new", volumes="/old", data="/old"),
     "a member with data beside data": Case(volumes="/old", data=f"/old {DEFAULT}", default=DEFAULT),
-    "data of another member": Case(
-        volumes=UPSTREAM, data=f"{UPSTREAM}/y.etcd", working_dir=UPSTREAM, default=IN_UPSTREAM
-    ),
+    "data of another member": Case(volumes=UPSTREAM, data=f"{UPSTREAM}/y.etcd", default=IN_UPSTREAM),
     "data on a read-only volume": Case(read_only="/old", data="/old", default=DEFAULT),
     "data deep in a volume": Case(volumes="/old", data="/old/backups/monday", default=DEFAULT),
     "no table for a new member": Case(has_table=False, refusal="cannot find the volumes"),
@@ -164,20 +144,9 @@ CASES = {
     ),
     "no table for an absolute data-dir": Case("etcd --data-dir=/data", has_table=False),
     "no table for a member with data": Case(has_table=False, data=DEFAULT, default=DEFAULT),
-    # For the tools, and for an etcd that starts no member, any word may be a path.
-    "a tool": Case("etcdctl snapshot save new.db"),
-    "a tool, and upstream's volume": Case("etcdctl snapshot save new.db", volumes=UPSTREAM, working_dir=UPSTREAM),
-    "an argument below the root": Case("etcdctl snapshot save backup/new.db", volumes=f"{UPSTREAM} /backup"),
-    "a flag below the root": Case("etcdutl defrag --data-dir=old", volumes=f"{UPSTREAM} /old"),
-    "a variable below the root": Case("ETCDCTL_CACERT=pki/a.pem etcdctl get k", volumes=UPSTREAM, folders="/pki"),
-    "more of a path is in upstream's": Case(
-        "etcdutl defrag --data-dir=a/b", folders=f"/a {UPSTREAM}/a/b", working_dir=UPSTREAM
-    ),
-    "as much of a path is in both": Case("etcdutl defrag --data-dir=a/b", volumes=UPSTREAM, folders=f"/a {UPSTREAM}/a"),
-    "a tool in a shell": Case("PWD=/ etcdctl snapshot save new.db", volumes=UPSTREAM),
-    "a tool in a chosen working directory": Case("etcdctl snapshot save new.db", started_in="/site", volumes=UPSTREAM),
+    # Without a member, nothing is chosen.
     "the version": Case("etcd --version", volumes="/old", data="/old"),
-    "a proxy": Case("etcd gateway start", volumes=UPSTREAM, data=UPSTREAM, working_dir=UPSTREAM),
+    "a proxy": Case("etcd gateway start", volumes=UPSTREAM, data=UPSTREAM),
 }
 
 
@@ -194,7 +163,12 @@ class Container:
         self.locked = self.paths(case.locked)
 
         stores = [path / "member/snap" for path in self.paths(case.data)]
-        for path in (*self.table, *self.locked, *stores, *self.paths(f"/conf {case.started_in} {case.folders}")):
+        for path in (
+            *self.table,
+            *self.locked,
+            *stores,
+            *self.paths(f"/conf {UPSTREAM} {case.started_in} {case.folders}"),
+        ):
             path.mkdir(parents=True, exist_ok=True)
         self.path(case.file).write_text("name: x\ndata-dir:\n")
         if case.has_table:
@@ -227,7 +201,7 @@ def load(name, function):
 
 def prepare_program(container, command, monkeypatch):
     """Do what the image's program does before it starts the usual one."""
-    paths = load("image_paths.py", "enter")
+    paths = load("image_paths.py", "has_data")
     paths.update(ROOT=container.root, UPSTREAM_DIR=container.path(UPSTREAM), DATA_DIR=container.path(DEFAULT))
     mounts = paths["Mounts"](container.process)
     mounts.is_on_volume = container.is_on_volume
@@ -243,18 +217,15 @@ def prepare_program(container, command, monkeypatch):
     monkeypatch.setattr(sys, "argv", words)
     monkeypatch.setattr(os, "access", lambda path, _: path not in container.locked)  # root may open any real folder
 
-    if words[0] == "etcd":
-        monkeypatch.setitem(sys.modules, "image_paths", SimpleNamespace(**paths))
-        program = load("etcd", "prepare")
-        program["leave_root"] = lambda *_, **__: None
-        program["prepare"](mounts)
-    else:
-        paths["enter_working_dir_of_tool"](mounts)
+    monkeypatch.setitem(sys.modules, "image_paths", SimpleNamespace(**paths))
+    program = load("etcd", "prepare")
+    program["leave_root"] = lambda *_, **__: None
+    program["prepare"](mounts)
     return variables.get("ETCDKIT_DEFAULT_DATA_DIR", "")
 
 
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES)
-def test_the_choice_of_paths(case, tmp_path, monkeypatch, capsys):
+def test_the_choice_of_the_data_directory(case, tmp_path, monkeypatch, capsys):
     def inside(text):
         return str(text).replace(str(container.root), "")
 
@@ -269,19 +240,6 @@ def test_the_choice_of_paths(case, tmp_path, monkeypatch, capsys):
     with monkeypatch.context() as patch:
         default = prepare_program(container, case.command, patch)
 
-    assert (Path.cwd(), inside(default)) == (container.path(case.working_dir or case.started_in), case.default)
+    assert inside(default) == case.default
     warning = f"etcd: using {case.default}, although {case.warned_of} has data too; choose with data-dir\n"
     assert inside(capsys.readouterr().err) == (warning if case.warned_of else "")
-
-
-def test_a_value_with_many_slashes_takes_little_memory(tmp_path):
-    count_found = load("image_paths.py", "count_found")["count_found"]
-    (tmp_path / "a/b").mkdir(parents=True)
-    assert count_found(tmp_path, ["", ".", "..", str(tmp_path), "new/a", "./a/b/new"]) == 2
-
-    tracemalloc.start()
-    try:
-        assert count_found(tmp_path, ["a/" * 2000]) == 1
-        assert tracemalloc.get_traced_memory()[1] < 8_000_000
-    finally:
-        tracemalloc.stop()
