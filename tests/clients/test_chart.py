@@ -157,13 +157,14 @@ def test_the_notes_say_how_to_wait_or_that_the_members_are_stopped():
     ("result", "age_hours", "is_ready"),
     [(1, 12, True), (1, 14, False), (0, 0, False), (None, 5, True), (None, 7, False)],
 )
+@pytest.mark.parametrize("label", ["", '{directory="/data/etcd-1"}'], ids=["image of 1.1", "labelled"])
 def test_the_backup_pod_is_ready_with_a_recent_archive_and_no_failure(
-    everything, tmp_path, result, age_hours, is_ready
+    everything, tmp_path, label, result, age_hours, is_ready
 ):
     (tmp_path / "archive.db").touch()
     os.utime(tmp_path / "archive.db", (0, time.time() - 3600 * age_hours))
     if result is not None:
-        (tmp_path / "backup.txt").write_text(f"etcd_backup_last_attempt_successful {result}\n")
+        (tmp_path / "backup.txt").write_text(f"etcd_backup_last_attempt_successful{label} {result}\n")
     probe = pod_of(everything["Deployment/cart-etcd-backup"])["containers"][0]["readinessProbe"]["exec"]["command"]
 
     code = subprocess.call([re.sub("/tmp/metrics|/data/cart-etcd", str(tmp_path), word) for word in probe])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import time
 
 import pytest
@@ -136,7 +137,7 @@ def test_the_backup_pod_and_its_metrics_show_a_volume_that_takes_no_writes(relea
         address = release.kubectl("get", "pods", "-lapp=etcd-backup", "--output=jsonpath={..podIP}")
         page = release.shell(f"curl --silent --include http://{address}:2381/backup.txt")
         assert "text/plain" in page
-        assert f"\netcd_backup_last_attempt_successful {int(is_ready)}" in page
+        assert re.search(rf"(?m)^etcd_backup_last_attempt_successful\S* {int(is_ready)}$", page)
 
     release.kubectl("rollout", "status", "deploy/etcd-backup", "--timeout=4m")
     check(is_ready=True)

@@ -18,4 +18,4 @@ def panel_expressions() -> list[str]:
 
 
 def values_of(text: str) -> dict[str, float]:
-    return {name: float(value) for name, value in re.findall(r"(?m)^etcd_backup_(\w+) (\S+)$", text)}
+    return {name: float(value) for name, value in re.findall(r"(?m)^etcd_backup_(\w+)\S* (\S+)$", text)}

@@ -20,7 +20,7 @@ PORTABLE = {
         O_APPEND O_CLOEXEC O_CREAT O_DIRECTORY O_EXCL O_NONBLOCK O_RDONLY O_RDWR O_TRUNC O_WRONLY PathLike SEEK_END
         WNOHANG W_OK X_OK _exit access chdir chown close cpu_count devnull dup dup2 environ execv fchmod fchown fdopen
         fork fsdecode fsencode fspath fstat fsync ftruncate fwalk get_blocking get_terminal_size getcwd geteuid getpid
-        environb execve get_exec_path getcwdb isatty killpg setpgid
+        environb execve get_exec_path chmod isatty killpg setpgid
         kill link listdir lstat makedirs mkdir open path pathsep pipe pread pwrite read register_at_fork rename
         replace rmdir set_blocking stat stat_result strerror umask uname unlink urandom waitpid waitstatus_to_exitcode
         write
@@ -30,14 +30,14 @@ PORTABLE = {
     "signal": """
         ITIMER_REAL SIGABRT SIGALRM SIGBUS SIGCONT SIGINT SIGIO SIGKILL SIGPIPE SIGPROF SIGQUIT SIGSEGV SIGSTOP SIGTERM
         SIGUSR1 SIGUSR2 SIGVTALRM SIGXCPU SIG_DFL SIG_IGN Signals getsignal raise_signal setitimer siginterrupt signal
-        strsignal SIGHUP SIG_BLOCK SIG_SETMASK pthread_sigmask valid_signals
+        strsignal SIGHUP SIG_BLOCK SIG_SETMASK pthread_sigmask valid_signals default_int_handler
     """,
     "socket": """
         AF_INET AF_INET6 AF_UNIX AddressFamily IPPROTO_IPV6 IPPROTO_TCP IPV6_V6ONLY MSG_PEEK SHUT_RDWR SHUT_WR
         SOCK_DGRAM SOCK_STREAM SOL_SOCKET SO_ERROR SO_REUSEADDR SO_REUSEPORT SO_SNDBUF TCP_NODELAY create_connection
         gaierror getaddrinfo gethostbyaddr gethostname has_dualstack_ipv6 socket socketpair
     """,
-    "termios": "ECHO TCSAFLUSH tcgetattr tcsetattr",
+    "termios": "",
     "time": """
         gmtime localtime mktime monotonic monotonic_ns perf_counter perf_counter_ns process_time sleep strftime strptime
         thread_time time time_ns

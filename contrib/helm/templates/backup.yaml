@@ -46,7 +46,7 @@ spec:
                 - |
                   seconds={{ $seconds }}  # before its first attempt, the pod is ready if none is due
                   if [ -e /tmp/metrics/backup.txt ]; then
-                    grep -q "^etcd_backup_last_attempt_successful 1" /tmp/metrics/backup.txt
+                    grep -q "^etcd_backup_last_attempt_successful.* 1$" /tmp/metrics/backup.txt
                     seconds={{ add (mul 2 $seconds) 3600 }}  # an attempt that hangs shows only in the archives' age
                   fi
                   find /data/{{ $name }} -name "*.db" -newermt "$seconds seconds ago" | grep -q .

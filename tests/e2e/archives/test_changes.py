@@ -126,11 +126,9 @@ def test_a_metrics_file_elsewhere_shows_a_restart_and_a_lost_folder(cluster, tmp
     folder, elsewhere = tmp_path / "archives", f"--metrics-file={tmp_path / METRICS_NAME}"
     with service(cluster, folder, "--every=1h"):
         wait_for_health(folder, 1)
-    (tmp_path / "another.prom").write_text("etcd_backup_last_attempt_successful 1\n")
-    labelled = tmp_path / "etcd_backup.labelled.prom"
+    labelled = tmp_path / METRICS_NAME
     with service(cluster, folder, "--every=2h", elsewhere):
         wait_for_health(tmp_path, 1)
-        wait_until(labelled.exists)  # it is written second
     assert (metrics(tmp_path)["archives"], metrics(tmp_path)["period_seconds"]) == (1, 7200)
     assert f'etcd_backup_archives{{directory="{folder}"}} 1' in labelled.read_text()
 
@@ -202,7 +200,9 @@ def test_a_passphrase_is_asked_for_once_and_a_pipe_is_read_once(cluster, tmp_pat
     for flags in ([f"--cert={pair.cert}", f"--key={pair.key}"], [f"--cacert=/dev/fd/{pipe}"]):
         with log.open("w") as output:
             files = {"stdin": terminal, "stdout": output, "stderr": output, "pass_fds": [pipe]}
-            process = subprocess.Popen([*ctl, *flags, tmp_path], env=clean_environment(), **files)
+            process = subprocess.Popen(
+                [*ctl, *flags, tmp_path], env=clean_environment(), start_new_session=True, **files
+            )
 
         def has_saved():
             os.write(keyboard, b"phrase\n")  # A prompt discards earlier input.

@@ -40,7 +40,7 @@ from etcdkit.admin.archive.lineage import (
 )
 from etcdkit.admin.backup.retention import Retention
 from etcdkit.admin.errors import AdminError, FileError, file_errors
-from etcdkit.base.disk.files import open_private
+from etcdkit.base.disk.files import replace_file
 from etcdkit.base.host import system
 
 # Archives contain all keys and the password hashes of all users.
@@ -94,7 +94,7 @@ class BackupFolder:
         # Archives that are not in the index are compared now, and not at each look. A full disk only makes that slower.
         with suppress(OSError):
             if histories := read_histories(path):
-                replace_text(path / INDEX_NAME, format_index(histories))
+                replace_file(path / INDEX_NAME, format_index(histories).encode())
 
     def part(self, kind: str) -> Path:
         """Return the name of the file for an archive that is not complete yet; each kind has one."""
@@ -120,7 +120,7 @@ class BackupFolder:
         archive = Archive(time_ms, base, revision, self.path / archive_name(time_ms, base, revision))
         append_archive(histories, archive, verdict)
         with reported(self.path):
-            replace_text(self.path / INDEX_NAME, format_index(histories))
+            replace_file(self.path / INDEX_NAME, format_index(histories).encode())
             if is_marked:
                 pending_mark(archive.path).touch(FILE_MODE)
             system.fsync(self._descriptor)
@@ -155,21 +155,6 @@ def _lock(path: Path, mode: int) -> int:
             raise AdminError(f"another backup writes into {path}") from None
         on_failure.pop_all()
     return descriptor
-
-
-def replace_text(path: Path, text: str, mode: int = FILE_MODE) -> None:
-    """Replace a small file; a reader never sees half of it. Raise OSError."""
-    part = path.with_name(f"{path.name}.new")  # A collector of metrics reads only names that end in .prom.
-    try:
-        with open(part, "w", opener=open_private) as file:
-            file.write(text)
-            file.flush()
-            system.fsync(file.fileno())
-        if mode != FILE_MODE:
-            part.chmod(mode)
-        os.replace(part, path)
-    finally:
-        part.unlink(missing_ok=True)
 
 
 def reported(path: Path) -> AbstractContextManager[None]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -16,14 +16,10 @@ from urllib.parse import quote
 
 from etcdkit.admin.archive.folder import is_pending, saved_seconds
 from etcdkit.admin.archive.history import History
-from etcdkit.admin.backup.folder import replace_text
-from etcdkit.admin.errors import reason_of
+from etcdkit.base.disk.files import replace_file
 
 # The collector runs as another user, and the file has no secrets.
 METRICS_MODE: Final = 0o644
-# The collector reads only such files, in the order of their names.
-COLLECTED_SUFFIX: Final = ".prom"
-COPY_SUFFIX: Final = ".labelled.prom"
 
 
 def format_metrics(
@@ -54,31 +50,11 @@ def format_metrics(
     )
 
 
-def publish_metrics(path: Path, text: str, folder: Path, warn: Callable[[str], None]) -> None:
-    """Write the file of the backup in `folder`. Raise OSError.
-
-    Of equal series, the collector shows only the first. So a file that another backup's hides gets a copy with a label.
-    The file itself has no labels, because scripts and the probes of released charts search it for a line.
-    """
-    try:
-        write_metrics(path, text)
-    finally:  # An old copy may tell of an old success.
-        try:
-            if path.suffix == COLLECTED_SUFFIX:
-                _update_copy(path, text, folder)
-        except OSError as error:  # The backup's user may own its file, but not the folder.
-            warn(f"cannot update {path.with_suffix(COPY_SUFFIX)}: {reason_of(error)}. Alerts may miss this backup")
-
-
-def _update_copy(path: Path, text: str, folder: Path) -> None:
-    copy = path.with_suffix(COPY_SUFFIX)
-    earlier = (other for other in path.parent.glob(f"*{COLLECTED_SUFFIX}") if other.name < path.name)
-    if any(read_count(other, "last_attempt_successful") is not None for other in earlier):
-        # Quoted as in a URL, because the collector rejects a whole file for one stray quote or byte.
-        label = f'{{directory="{quote(os.fsencode(os.path.abspath(folder)))}"}}'
-        write_metrics(copy, re.sub(r"(?m)^etcd_backup_\w+", lambda name: name[0] + label, text))
-    elif os.path.exists(copy):
-        copy.unlink()
+def add_label(text: str, folder: Path) -> str:
+    """Name the backup in each series. Of equal series in several files, the collector shows only the first."""
+    # Quoted as in a URL, because the collector rejects a whole file for one stray quote or byte.
+    label = f'{{directory="{quote(os.fsencode(os.path.abspath(folder)))}"}}'
+    return re.sub(r"(?m)^etcd_backup_\w+", lambda name: name[0] + label, text)
 
 
 def write_metrics(path: Path, text: str) -> None:
@@ -90,7 +66,7 @@ def write_metrics(path: Path, text: str) -> None:
         os.write(descriptor, text.encode())
         return
     try:
-        replace_text(path, text, METRICS_MODE)
+        replace_file(path, text.encode(), METRICS_MODE)
     except OSError as error:
         try:
             # A full disk has no room for a second file, but the text fits into the block of the old one.
@@ -115,6 +91,7 @@ def _find_own_output(path: Path) -> int | None:
 def read_count(path: Path, name: str) -> int | None:
     """Return a whole number from the file that an earlier run has left, if there is one."""
     with suppress(OSError):
-        if path.is_file() and (found := re.search(rf"(?m)^etcd_backup_{name} (\d+)$", path.read_text("latin-1"))):
+        pattern = rf"(?m)^etcd_backup_{name}(?:{{\S*}})? (\d+)$"
+        if path.is_file() and (found := re.search(pattern, path.read_text("latin-1"))):
             return int(found[1])
     return None

@@ -21,7 +21,7 @@ from etcdkit.admin.archive.folder import CLOCK_TOLERANCE_MS, Archive, saved_seco
 from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.backup.folder import FOLDER_MODE, LISTED_FOLDER_MODE, BackupFolder
 from etcdkit.admin.backup.incremental import IncrementalSaver
-from etcdkit.admin.backup.metrics import format_metrics, publish_metrics
+from etcdkit.admin.backup.metrics import add_label, format_metrics, write_metrics
 from etcdkit.admin.backup.saver import AFTER_SAVE, METRICS_NAME, RETRY_SECONDS, V2_KEYS, BackupSettings, Saver
 from etcdkit.admin.errors import AdminError, FileError
 
@@ -79,7 +79,7 @@ def _open_folder(path: Path, settings: BackupSettings, log: AdminLog) -> BackupF
             period = settings.every or settings.full_every
             text = format_metrics([], now=time.time(), seconds=0, is_successful=False, period_seconds=period)
             with suppress(OSError):
-                publish_metrics(Path(settings.metrics_file), text, path, log.warn)
+                write_metrics(Path(settings.metrics_file), add_label(text, path))
             raise
     folder = BackupFolder(path, LISTED_FOLDER_MODE)
     if not path.stat().st_mode & (stat.S_IXGRP | stat.S_IXOTH):

@@ -26,7 +26,7 @@ from etcdkit.admin.backup.alarm import refuse_during_alarm
 from etcdkit.admin.backup.causes import combine_failures
 from etcdkit.admin.backup.download import download
 from etcdkit.admin.backup.folder import BackupFolder, reported
-from etcdkit.admin.backup.metrics import format_metrics, publish_metrics, read_count
+from etcdkit.admin.backup.metrics import add_label, format_metrics, read_count, write_metrics
 from etcdkit.admin.backup.retention import Retention
 from etcdkit.admin.backup.v2_keys import describe_missing_v2_keys
 from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, reason_of
@@ -256,7 +256,7 @@ class Saver:
                 is_successful=not self.failed,
                 period_seconds=self.settings.every or self.settings.full_every,
             )
-            publish_metrics(self._metrics, text, self.folder.path, self.log.warn)
+            write_metrics(self._metrics, add_label(text, self.folder.path) if self.settings.metrics_file else text)
         except OSError as error:
             raise FileError(f"cannot write {self._metrics}: {reason_of(error)}") from None
 

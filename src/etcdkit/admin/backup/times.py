@@ -12,8 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.admin.backup.folder import replace_text
-from etcdkit.base.disk.files import open_private
+from etcdkit.base.disk.files import open_private, replace_file
 from etcdkit.base.host import system
 from etcdkit.storage.bolt.reader import Item
 
@@ -74,4 +73,4 @@ class Times:
         return f"{note.fingerprint}:{time_ms} {note.revision}\n"
 
     def _write(self) -> None:
-        replace_text(self._path, "".join(map(self._line, self._notes)))
+        replace_file(self._path, "".join(map(self._line, self._notes)).encode())

@@ -13,7 +13,7 @@ from etcdkit.base.host import system
 class NotUtf8Error(OSError):
     """A text file has another encoding. It is an OSError, because callers treat it like a file that cannot be read."""
 
-    def __init__(self, path: str = "the file") -> None:
+    def __init__(self, path: object = "the file") -> None:
         super().__init__(f"{path} is not in UTF-8; save it as UTF-8")
 
 
@@ -31,20 +31,30 @@ def sync_directory(path: str | os.PathLike[str]) -> None:
         os.close(descriptor)
 
 
-def write_atomically(path: str | os.PathLike[str], content: bytes | Iterable[bytes]) -> None:
-    """Replace a private file so that a crash leaves either the old content or the new one. Raise OSError."""
+def replace_file(path: str | os.PathLike[str], content: bytes | Iterable[bytes], mode: int | None = None) -> None:
+    """Replace a file so that a reader or a crash finds either the old content or the new one. Raise OSError.
+
+    Without `mode`, the file is private.
+    """
     temporary = os.fspath(path) + ".tmp"
     try:
         with open(temporary, "wb", opener=open_private) as file:
             file.writelines([content] if isinstance(content, bytes) else content)
             file.flush()
             system.fsync(file.fileno())
+        if mode is not None:
+            os.chmod(temporary, mode)
         os.replace(temporary, path)
     except OSError:
         # A leftover would take room on a full disk, and a new WAL needs an empty folder.
         with suppress(OSError):
             os.unlink(temporary)
         raise
+
+
+def write_atomically(path: str | os.PathLike[str], content: bytes | Iterable[bytes]) -> None:
+    """Replace a private file, and make the new content durable. Raise OSError."""
+    replace_file(path, content)
     sync_directory(os.path.dirname(path) or ".")
 
 

@@ -18,8 +18,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Protocol
 
-from etcdkit.base.disk.files import sync_directory
-from etcdkit.base.host import system
+from etcdkit.base.disk.files import sync_directory, write_atomically
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
 
@@ -79,15 +78,9 @@ class TicketFile:
         folder = self._path.parent
         for each in (folder.parent, folder):
             each.mkdir(mode=0o700, parents=True, exist_ok=True)
-        temporary = self._path.with_suffix(".tmp")
         record = {"ticket": tickets.own, "founders": tickets.founders, "version": tickets.version}
         record |= {"cluster_id": format_id(tickets.cluster_id), "former_cluster": tickets.former_cluster}
-        with temporary.open("w") as file:
-            json.dump(record, file)
-            file.flush()
-            system.fsync(file.fileno())
-        temporary.replace(self._path)
-        sync_directory(folder)
+        write_atomically(self._path, json.dumps(record).encode())
         sync_directory(folder.parent)
 
 

@@ -10,13 +10,11 @@ from __future__ import annotations
 
 import json
 import logging
-import os
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base.disk.files import open_private
-from etcdkit.base.host import system
+from etcdkit.base.disk.files import replace_file
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.bootstrap.version_check import Ask
@@ -78,14 +76,8 @@ class KnownMembers:
         return []
 
     def _write(self, peer_urls: list[str]) -> None:
-        """Replace the file atomically, so that a crash leaves either the old or the new one."""
-        temporary = self._path.with_name(f"{FILE_NAME}.bak")
         body = json.dumps({"PeerURLs": peer_urls}, separators=(",", ":")).encode()
         try:
-            with open(temporary, "wb", opener=open_private) as file:
-                file.write(body)
-                file.flush()
-                system.fsync(file.fileno())
-            os.replace(temporary, self._path)
+            replace_file(self._path, body)
         except OSError as error:
             log_warn(self._log, "proxy failed to write cluster file", error=str(error))

@@ -12,8 +12,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
-from etcdkit.admin.backup.folder import replace_text
-from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics, publish_metrics, write_metrics
+from etcdkit.admin.backup.metrics import add_label, format_metrics, read_count, write_metrics
 from tests.support.monitoring import values_of
 
 
@@ -41,49 +40,20 @@ def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> N
 TEXT = format_metrics([], now=9.0, seconds=1.5, is_successful=True, period_seconds=60)
 
 
-def files_in(folder):
-    return {path.name: path.read_text() for path in folder.iterdir()}
-
-
 @pytest.mark.parametrize("name", ["main", 'a "b" \\ {c} 0\n', "\xe4\udcff"])
-def test_a_file_that_another_backup_hides_gets_a_copy_with_a_label(tmp_path, name):
-    for _ in range(2):
-        publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups", name), pytest.fail)
-        publish_metrics(tmp_path / "a.prom", TEXT, Path("/backups/events"), pytest.fail)
+def test_the_label_names_any_folder_and_hides_no_value(tmp_path, name):
+    text = add_label(TEXT, Path("/backups", name))
+    write_metrics(tmp_path / "b.prom", text)
 
-    files = files_in(tmp_path)
-    samples = [family.samples[0] for family in text_string_to_metric_families(files.pop("b.labelled.prom"))]
+    samples = [family.samples[0] for family in text_string_to_metric_families(text)]
     assert {each.name.removeprefix("etcd_backup_"): each.value for each in samples} == values_of(TEXT)
     assert {unquote_to_bytes(each.labels["directory"]) for each in samples} == {os.fsencode(f"/backups/{name}")}
-    assert files == {"a.prom": TEXT, "b.prom": TEXT}, "scripts search these for a line"
-
-    (tmp_path / "a.prom").unlink()
-    publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups", name), pytest.fail)
-    assert files_in(tmp_path) == {"b.prom": TEXT}
-
-
-def test_a_copy_that_cannot_be_written_is_only_a_warning(tmp_path):
-    (tmp_path / "a.prom").write_text(TEXT)
-    (tmp_path / "b.labelled.prom").mkdir()
-    warnings = []
-
-    publish_metrics(tmp_path / "b.prom", TEXT, Path("/backups"), warnings.append)
-
-    assert (tmp_path / "b.prom").read_text() == TEXT
-    assert len(warnings) == 1 and warnings[0].startswith(f"cannot update {tmp_path}/b.labelled.prom: ")
-
-
-def test_only_another_backup_in_a_collected_file_causes_a_copy(tmp_path):
-    (tmp_path / "apt.prom").write_text("apt_upgrades_pending 1\n")
-    names = ["backup.txt", "main.prom", "other.txt"]
-    for name in names:
-        publish_metrics(tmp_path / name, TEXT, Path("/backups", name), pytest.fail)
-    assert sorted(files_in(tmp_path)) == ["apt.prom", *names]
+    assert read_count(tmp_path / "b.prom", "last_attempt_successful") == 1
 
 
 def test_the_file_is_replaced_as_a_whole(tmp_path: Path) -> None:
-    replace_text(tmp_path / "x.prom", "an old and longer text\n", METRICS_MODE)
-    replace_text(tmp_path / "x.prom", "new\n", METRICS_MODE)
+    write_metrics(tmp_path / "x.prom", "an old and longer text\n")
+    write_metrics(tmp_path / "x.prom", "new\n")
     assert (tmp_path / "x.prom").read_text() == "new\n"
     assert [path.name for path in tmp_path.iterdir()] == ["x.prom"]
     assert (tmp_path / "x.prom").stat().st_mode & 0o777 == 0o644
