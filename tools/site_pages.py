@@ -34,7 +34,7 @@ WHAT_IS_PUBLIC: Final = "These names are [public](../develop/stability.md).\n"
 ERRORS: Final = "etcdkit.base.errors."
 # What only the client's own modules call, by class. The manual does not show these names.
 PLUMBING: Final = {
-    "RpcClient": "note_.* borrow_token connected connection_of deadline retry tell rpc health pool has_user .*_seconds",
+    "RpcClient": "connected connection_of deadline retry tell rpc health has_user .*_seconds",
     "Keepalive": "note_.* check check_seconds",
     "Client": "options space",
     "Flag": "block_for expires_at",

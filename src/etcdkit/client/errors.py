@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
-from importlib import import_module
-from typing import Any
-
 from etcdkit.base.errors import ABORTED, CANCELED, INVALID_ARGUMENT, UNAVAILABLE, Compacted, EtcdError, PossiblyApplied
 
 
@@ -58,20 +54,3 @@ class Conflict(EtcdError):
 
     code = ABORTED
     text = "the keys were changed by others at each attempt"
-
-
-def explain(error: EtcdError, *, is_write: bool = False) -> EtcdError:
-    """Deprecated: use `etcdkit.explain`."""
-    explained: EtcdError = _moved("explain")(error, is_write=is_write)
-    return explained
-
-
-def is_transient(error: EtcdError) -> bool:
-    """Deprecated: use `etcdkit.is_transient`."""
-    return bool(_moved("is_transient")(error))
-
-
-def _moved(name: str) -> Any:
-    module = "etcdkit.client.core.failure"  # loaded late, because it imports this one
-    warnings.warn(f"{__name__}.{name} is deprecated: use etcdkit.{name}", DeprecationWarning, stacklevel=3)
-    return getattr(import_module(module), name)

@@ -118,7 +118,7 @@ def a_child_leaves_the_connections_alone():
     def child():
         changes.close()
         saved.kv.put(b"a", b"child")
-        assert saved.pool.find_ready(0).channel._sock.getsockname() != address
+        assert saved._pool.find_ready(0).channel._sock.getsockname() != address
         client.close()
 
     saved = client.rpc
@@ -126,7 +126,7 @@ def a_child_leaves_the_connections_alone():
         stream = changes._watcher._stream
         for fork in (os.fork, ctypes.PyDLL(None).fork):  # the second runs no hook, as in uWSGI
             saved.kv.get(b"a")
-            address = saved.pool.find_ready(0).channel._sock.getsockname()
+            address = saved._pool.find_ready(0).channel._sock.getsockname()
             join(start_child(child, fork))
             assert changes.read().kv.text == "child" and changes._watcher._stream is stream
 

@@ -10,7 +10,6 @@ import time
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from unittest.mock import MagicMock, PropertyMock
 
 import pytest
 
@@ -468,16 +467,6 @@ def test_a_connection_that_another_thread_has_ended_goes_without_a_warning(serve
     gc.collect()
 
     assert socket_left() is None and not recwarn.list
-
-
-@in_loop
-async def test_a_lease_accepts_a_mock_that_wraps_its_client(client):
-    lease_class, spy = type(client.lease()), MagicMock(wraps=client)
-    type(spy).rpc = PropertyMock(side_effect=lambda: client.rpc)  # each thread has its own
-    async with block(client):
-        async with block(lease_class(spy, 600)) as lease:
-            assert await done(client.lease_time_left(lease))
-        assert await done(client.lease_time_left(lease)) is None
 
 
 def test_a_loop_that_was_closed_with_a_held_lock_is_freed(server):

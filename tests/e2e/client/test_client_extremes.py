@@ -83,7 +83,7 @@ def test_overflow_connections_are_tried_again_later(server, monkeypatch):
             client, _ = await fill_first_connection(stack, proxy)
             for proxy.fault in ("closed", None):
                 watch = await stack.enter_async_context(client.watch("a"))
-                is_on_first = watch._watcher._stream.channel is client.rpc.pool.find_ready(0).channel
+                is_on_first = watch._watcher._stream.channel is client.rpc._pool.find_ready(0).channel
                 assert is_on_first == bool(proxy.fault)
 
     monkeypatch.setattr(aio_pool, "OVERFLOW_AVOID_SECONDS", 0)

@@ -37,7 +37,7 @@ def test_watches_leave_room_for_other_calls(server, http2):
             revision = await client.put("a", "1")
             await client.rpc.lease.keep_alive_once(await client.grant_lease(600))
             assert {(await each.read(PATIENCE_SECONDS)).kv.mod_revision for each in watches} == {revision}
-            overflow = client.rpc.pool.find_ready(0)._overflow
+            overflow = client.rpc._pool.find_ready(0)._overflow
             assert len(overflow) == 4
         await until(lambda: not any(channel.is_connected for channel in overflow))
 

@@ -143,7 +143,7 @@ class Survey:
         facts.members = [MemberFacts(member=member, endpoint=known.get(member.ID, "")) for member in members]
         facts.member_lists = {each: sorted(member.ID for member in found.members) for each, found in lists.items()}
         for url in (url for member in members if member.isLearner for url in member.clientURLs):
-            self._client(url).borrow_token(self._client(known[newest.header.member_id]))
+            self._client(url)._borrow_token(self._client(known[newest.header.member_id]))
         advertised = {Endpoint(url).address for member in members for url in member.clientURLs}
         for each, error in errors.items():
             if Endpoint(each).address in advertised:

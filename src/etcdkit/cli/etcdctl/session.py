@@ -183,7 +183,7 @@ class Session(CommandSession):
         cluster = self.client()
         client = self._make_client(type(cluster), [endpoint], *self._credentials(), named=named)
         if self.flags.boolean("cluster") or self.endpoints == [endpoint]:  # Given ones may be of several clusters.
-            client.borrow_token(cluster)
+            client._borrow_token(cluster)
         return client
 
     def quiet_client(self, response_bytes_max: int) -> RpcClient:

@@ -652,8 +652,6 @@ class AsyncClient:
         # end
         # sync: return self._connections.current(is_exposed=True)
 
-    _plain_rpc = rpc  # see `borrow_rpc`
-
     async def call(
         self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
     ) -> Answer:

@@ -22,7 +22,7 @@ class AsyncKeeper(Generic[AnyClient]):
 
     def __init__(self, client: AnyClient) -> None:
         spare: Any = getattr(client, "_spare", None)
-        has_spare = isinstance(getattr(spare, "owner_lifecycle", None), AsyncLifecycle)  # a mock has every attribute
+        has_spare = spare is not None
         self.spare: AnyClient = spare if has_spare else client
         self.lifecycle: AsyncLifecycle = spare.owner_lifecycle if has_spare else AsyncLifecycle()
         self.block: AbstractAsyncContextManager[object] = spare if has_spare else nullcontext()

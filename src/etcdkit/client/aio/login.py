@@ -43,7 +43,7 @@ class AsyncSharedLogin(AsyncLogin):
     async def renew(self, client: AsyncCaller, deadline: float | None) -> None:
         # sync: if count_entries() > 1:  # in a signal handler: the shared login may wait for this thread
         # sync:     return super().renew(client, deadline)
-        pool = client.pool
+        pool = client._pool
         await client.connected(deadline)  # if no member can be reached, this says why
         home, own = current_home(), _Attempt(pool)
         try:

@@ -75,7 +75,7 @@ class AsyncLogin(Token):
 
     async def renew(self, client: AsyncCaller, deadline: float | None) -> None:
         """Get a token. Raise EtcdError."""
-        pool = client.pool
+        pool = client._pool
         async with pool.authenticating:
             pool.check_open()
             if self.token is None:
@@ -117,7 +117,7 @@ class AsyncCaller:
             keepalive=keepalive,
             response_bytes_max=response_bytes_max,
         )
-        self.pool = AsyncPool(self.health, dialing)
+        self._pool = AsyncPool(self.health, dialing)
         self._has_ssl_context = ssl_context is not None
         self._command_timeout = command_timeout
         self._request_bytes_max = request_bytes_max
@@ -155,7 +155,7 @@ class AsyncCaller:
             attempts.require_leader(is_read_only=type(request) is rpc.TxnRequest and is_read_only(request))
         if self.limited_seconds:
             attempts.wait_for_limits(self.limited_seconds, monotonic())
-        pool = self.pool
+        pool = self._pool
         while True:
             try:
                 pool.check_open()
@@ -208,7 +208,7 @@ class AsyncCaller:
         try:
             channel = await connection.wait_stream_channel(min(monotonic() + patience, deadline or inf))
         except EtcdError as error:
-            self.note_failure(connection, error)
+            self._note_failure(connection, error)
             raise
         # end
         stream = await channel.stream(path, call_metadata(token, needs_leader=needs_leader))
@@ -224,7 +224,7 @@ class AsyncCaller:
         """Send one request on a new stream, and yield the messages of the answer. Closing it ends the call. `deadline`:
         until then a member must be reached. Until the first message, a failure is a reason to ask the other members."""
         attempts = Attempts(READ, len(self.endpoints), deadline, can_log_in=self.has_user, limit=len(self.endpoints))
-        pool = self.pool
+        pool = self._pool
         while True:
             stream = None
             has_begun = False
@@ -255,21 +255,21 @@ class AsyncCaller:
         except AuthNotEnabled:
             self._login.note_login(b"")
 
-    def borrow_token(self, other: AsyncCaller) -> None:
+    def _borrow_token(self, other: AsyncCaller) -> None:
         """Begin with the token of another client of the same cluster: a learner serves no login."""
         self._login.note_login(other._login.token)
 
     async def close(self) -> None:
         """Close all connections, and end the calls that are running."""
-        pool = self.pool
+        pool = self._pool
         # async only
-        self.pool = pool.successor()
+        self._pool = pool.successor()
         # end
         await pool.close()
 
     # sync: def interrupt(self) -> None:
     # sync:     """End the client for good: the call that waits fails, and every later one. Any thread may call this."""
-    # sync:     self.pool.interrupt()
+    # sync:     self._pool.interrupt()
 
     async def __aenter__(self) -> Self:
         return self
@@ -286,7 +286,7 @@ class AsyncCaller:
         if self._report is not None:
             self._report(attempts, error)
 
-    def note_failure(self, connection: AsyncConnection, error: EtcdError, *, is_brief: bool = False) -> None:
+    def _note_failure(self, connection: AsyncConnection, error: EtcdError, *, is_brief: bool = False) -> None:
         """Give the error of a call its reason, and avoid the member if the fault is its own."""
         with_reason(error, errors.call_reason(error, connection.endpoint.shown))
         if (kind := classify(error)) in MEMBER_FAULTS and not is_routine(error) and not connection.is_over:
@@ -296,17 +296,12 @@ class AsyncCaller:
         if kind is Failure.STALE_TOKEN:
             self._refused_by = connection.place if connection.place == self._login.issuer else None
 
-    def note_cancelled(self, connection: AsyncConnection, began_at: float = -inf) -> None:
+    def _note_cancelled(self, connection: AsyncConnection, began_at: float) -> None:
         """A caller that always cancels first must not stay on a member that hangs."""
         self.health.note_cancelled(connection.place, began_at)
         connection.doubt(is_cancelled=True)
 
-    def note_lost(self, stream: ClientStream | None, path: bytes, error: EtcdError) -> None:
-        """A stream has failed, or could not be opened, and another one follows."""
-        self._note_stream_failure(stream, error)
-        log_retry(path, error)
-
-    def note_answer(self) -> None:
+    def _note_answer(self) -> None:
         self._login.note_answer(monotonic())
 
     def retry(self, attempts: Attempts, stream: ClientStream | None, path: bytes, error: EtcdError) -> float:
@@ -328,11 +323,11 @@ class AsyncCaller:
             if classify(error) in MEMBER_FAULTS:
                 connection.note_stream_fault(stream.channel)
             # end
-            self.note_failure(connection, error)
+            self._note_failure(connection, error)
             self._login.note_failure(token, classify(error), monotonic())
 
     async def _attempt(self, target: Method[Answer], body: bytes, attempts: Attempts) -> bytes:
-        deadline, pool = attempts.deadline, self.pool
+        deadline, pool = attempts.deadline, self._pool
         if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
             text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
             raise EtcdError(text, RESOURCE_EXHAUSTED)
@@ -362,11 +357,11 @@ class AsyncCaller:
                 call = await connection.channel.begin(target.path, body, deadline, metadata)
                 answer = unary_result(call.stream) if await call.wait(monotonic() + patience) else None
         except EtcdError as error:
-            self.note_failure(connection, error, is_brief=is_brief)
+            self._note_failure(connection, error, is_brief=is_brief)
             self._login.note_failure(token, classify(error), monotonic())
             raise
         except CANCELLATION:
-            self.note_cancelled(connection, began_at)
+            self._note_cancelled(connection, began_at)
             raise
         if is_login:
             self._login.issuer = None if answer is None else connection.place
@@ -381,7 +376,7 @@ class AsyncCaller:
                 self._login.note_failure(token, classify(error), monotonic())
                 raise
             except CANCELLATION:
-                self.note_cancelled(connection, began_at)
+                self._note_cancelled(connection, began_at)
                 raise
         else:
             self.health.note_success(connection.place)
@@ -394,7 +389,7 @@ class AsyncCaller:
         """Return the connection and the token for one attempt."""
         while True:
             if self._login.token is None:
-                pool = self.pool
+                pool = self._pool
                 await self._login.renew(self, deadline)
                 pool.check_open()
                 # Other upstream members refuse a token until they have applied its login. 3.5.1 may refuse its own.
@@ -408,7 +403,7 @@ class AsyncCaller:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
         rounds, token, was_connected = 0, self._login.token, self._was_connected
-        pool = self.pool
+        pool = self._pool
         while deadline is None or monotonic() < deadline:
             at = self.health.next()
             ready = pool.find_ready(at, deadline)

@@ -20,7 +20,7 @@ class AsyncWatcher(AsyncWatchStream):
         super().__init__(client, request)
         self._opening: asyncio.Task[ClientStream] | None = None  # outlasts a read that is short or cancelled
         self._loop = asyncio.get_running_loop()
-        client.pool.add_watcher(self)
+        client._pool.add_watcher(self)
 
     def close(self) -> None:
         super().close()

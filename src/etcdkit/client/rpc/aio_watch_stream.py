@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from math import inf
 from time import monotonic
 from typing import Final
@@ -38,9 +38,6 @@ class AsyncWatchStream(ABC):
         self._pid = os.getpid()
         self._check: ClientCall | None = None  # the last health check
         self.state = WatchState(request, len(client.endpoints), can_log_in=client.has_user)
-        self._is_leaderless = False
-        # Gets True when a member without a leader ends or refuses the watch, and False when the watch runs again.
-        self.on_leaderless: Callable[[bool], None] = lambda is_leaderless: None
 
     @property
     def revision(self) -> int:
@@ -132,17 +129,15 @@ class AsyncWatchStream(ABC):
                 return
             if lost is None and classify(error) is Failure.TIMED_OUT:  # no member could be reached
                 raise errors.client_error(error) from None
-            if classify(error) is Failure.NO_LEADER:
-                self._set_leaderless(True)
             self.state.note_loss(errors.client_error(error), monotonic())
-            await self._client.pool.pause(self._client.retry(self.state.attempts, lost, method.WATCH_PATH, error), end)
+            await self._client._pool.pause(self._client.retry(self.state.attempts, lost, method.WATCH_PATH, error), end)
             if monotonic() >= end:
                 raise TimeoutError(error.reason) from None
 
     async def _receive(self, stream: ClientStream, end: float) -> None:
         seconds = max(min(self.state.due, end) - monotonic(), LOOK_SECONDS)
         try:
-            message = await self._client.pool.read(stream, None if seconds == inf else seconds)
+            message = await self._client._pool.read(stream, None if seconds == inf else seconds)
         except TimeoutError:
             if monotonic() >= self.state.due:
                 await self._probe(stream)
@@ -152,15 +147,9 @@ class AsyncWatchStream(ABC):
         if message is None:
             raise EtcdError("the server ended the watch stream", UNAVAILABLE)
         self.state.note_response(rpc.WatchResponse.FromString(message), monotonic())
-        self._client.note_answer()
+        self._client._note_answer()
         if not self.is_closed:
             self._client.on_attempt(None)
-            self._set_leaderless(False)
-
-    def _set_leaderless(self, is_leaderless: bool) -> None:
-        if is_leaderless != self._is_leaderless:
-            self._is_leaderless = is_leaderless
-            self.on_leaderless(is_leaderless)
 
     async def _probe(self, stream: ClientStream) -> None:
         check = self._check if self.state.phase is Phase.CHECKING else None

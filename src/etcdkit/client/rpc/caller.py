@@ -76,7 +76,7 @@ class Login(Token):
 
     def renew(self, client: Caller, deadline: float | None) -> None:
         """Get a token. Raise EtcdError."""
-        pool = client.pool
+        pool = client._pool
         with pool.authenticating:
             pool.check_open()
             if self.token is None:
@@ -118,7 +118,7 @@ class Caller:
             keepalive=keepalive,
             response_bytes_max=response_bytes_max,
         )
-        self.pool = Pool(self.health, dialing)
+        self._pool = Pool(self.health, dialing)
         self._has_ssl_context = ssl_context is not None
         self._command_timeout = command_timeout
         self._request_bytes_max = request_bytes_max
@@ -156,7 +156,7 @@ class Caller:
             attempts.require_leader(is_read_only=type(request) is rpc.TxnRequest and is_read_only(request))
         if self.limited_seconds:
             attempts.wait_for_limits(self.limited_seconds, monotonic())
-        pool = self.pool
+        pool = self._pool
         while True:
             try:
                 pool.check_open()
@@ -217,7 +217,7 @@ class Caller:
         """Send one request on a new stream, and yield the messages of the answer. Closing it ends the call. `deadline`:
         until then a member must be reached. Until the first message, a failure is a reason to ask the other members."""
         attempts = Attempts(READ, len(self.endpoints), deadline, can_log_in=self.has_user, limit=len(self.endpoints))
-        pool = self.pool
+        pool = self._pool
         while True:
             stream = None
             has_begun = False
@@ -248,18 +248,18 @@ class Caller:
         except AuthNotEnabled:
             self._login.note_login(b"")
 
-    def borrow_token(self, other: Caller) -> None:
+    def _borrow_token(self, other: Caller) -> None:
         """Begin with the token of another client of the same cluster: a learner serves no login."""
         self._login.note_login(other._login.token)
 
     def close(self) -> None:
         """Close all connections, and end the calls that are running."""
-        pool = self.pool
+        pool = self._pool
         pool.close()
 
     def interrupt(self) -> None:
         """End the client for good: the call that waits fails, and every later one. Any thread may call this."""
-        self.pool.interrupt()
+        self._pool.interrupt()
 
     def __enter__(self) -> Self:
         return self
@@ -276,7 +276,7 @@ class Caller:
         if self._report is not None:
             self._report(attempts, error)
 
-    def note_failure(self, connection: Connection, error: EtcdError, *, is_brief: bool = False) -> None:
+    def _note_failure(self, connection: Connection, error: EtcdError, *, is_brief: bool = False) -> None:
         """Give the error of a call its reason, and avoid the member if the fault is its own."""
         with_reason(error, errors.call_reason(error, connection.endpoint.shown))
         if (kind := classify(error)) in MEMBER_FAULTS and not is_routine(error) and not connection.is_over:
@@ -286,17 +286,12 @@ class Caller:
         if kind is Failure.STALE_TOKEN:
             self._refused_by = connection.place if connection.place == self._login.issuer else None
 
-    def note_cancelled(self, connection: Connection, began_at: float = -inf) -> None:
+    def _note_cancelled(self, connection: Connection, began_at: float) -> None:
         """A caller that always cancels first must not stay on a member that hangs."""
         self.health.note_cancelled(connection.place, began_at)
         connection.doubt(is_cancelled=True)
 
-    def note_lost(self, stream: BlockingStream | None, path: bytes, error: EtcdError) -> None:
-        """A stream has failed, or could not be opened, and another one follows."""
-        self._note_stream_failure(stream, error)
-        log_retry(path, error)
-
-    def note_answer(self) -> None:
+    def _note_answer(self) -> None:
         self._login.note_answer(monotonic())
 
     def retry(self, attempts: Attempts, stream: BlockingStream | None, path: bytes, error: EtcdError) -> float:
@@ -314,11 +309,11 @@ class Caller:
     def _note_stream_failure(self, stream: BlockingStream | None, error: EtcdError) -> None:
         if stream is not None:
             connection, token = self._streams[stream]
-            self.note_failure(connection, error)
+            self._note_failure(connection, error)
             self._login.note_failure(token, classify(error), monotonic())
 
     def _attempt(self, target: Method[Answer], body: bytes, attempts: Attempts) -> bytes:
-        deadline, pool = attempts.deadline, self.pool
+        deadline, pool = attempts.deadline, self._pool
         if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
             text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
             raise EtcdError(text, RESOURCE_EXHAUSTED)
@@ -346,11 +341,11 @@ class Caller:
                 call = connection.channel.begin(target.path, body, deadline, metadata)
                 answer = unary_result(call.stream) if call.wait(monotonic() + patience) else None
         except EtcdError as error:
-            self.note_failure(connection, error, is_brief=is_brief)
+            self._note_failure(connection, error, is_brief=is_brief)
             self._login.note_failure(token, classify(error), monotonic())
             raise
         except CANCELLATION:
-            self.note_cancelled(connection, began_at)
+            self._note_cancelled(connection, began_at)
             raise
         if is_login:
             self._login.issuer = None if answer is None else connection.place
@@ -365,7 +360,7 @@ class Caller:
                 self._login.note_failure(token, classify(error), monotonic())
                 raise
             except CANCELLATION:
-                self.note_cancelled(connection, began_at)
+                self._note_cancelled(connection, began_at)
                 raise
         else:
             self.health.note_success(connection.place)
@@ -378,7 +373,7 @@ class Caller:
         """Return the connection and the token for one attempt."""
         while True:
             if self._login.token is None:
-                pool = self.pool
+                pool = self._pool
                 self._login.renew(self, deadline)
                 pool.check_open()
                 # Other upstream members refuse a token until they have applied its login. 3.5.1 may refuse its own.
@@ -392,7 +387,7 @@ class Caller:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
         rounds, token, was_connected = 0, self._login.token, self._was_connected
-        pool = self.pool
+        pool = self._pool
         while deadline is None or monotonic() < deadline:
             at = self.health.next()
             ready = pool.find_ready(at, deadline)

@@ -29,7 +29,7 @@ PAUSE_SECONDS: Final = 0.1
 class Members(Protocol):
     health: Health
 
-    def note_failure(self, connection: Connection, error: EtcdError, *, is_brief: bool = False) -> None: ...
+    def _note_failure(self, connection: Connection, error: EtcdError, *, is_brief: bool = False) -> None: ...
 
 
 class HedgedRead:
@@ -72,7 +72,7 @@ class HedgedRead:
             try:
                 self._calls[found] = found.channel.begin(self._path, self._body, self._deadline, metadata)
             except EtcdError as error:
-                self._client.note_failure(found, error)
+                self._client._note_failure(found, error)
 
     def _take(self, connection: Connection, is_brief: bool) -> bytes | None:
         """Return the answer of a call that is over; None if it has failed and others may still answer."""
@@ -80,7 +80,7 @@ class HedgedRead:
         try:
             answer = unary_result(self._calls.pop(connection).stream)
         except EtcdError as error:
-            self._client.note_failure(connection, error, is_brief=is_brief)
+            self._client._note_failure(connection, error, is_brief=is_brief)
             if self._calls and classify(error) in MEMBER_FAULTS:
                 self._ask_at = min(self._ask_at, monotonic() + PAUSE_SECONDS)
                 return None

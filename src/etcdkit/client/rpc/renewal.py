@@ -41,7 +41,7 @@ class Renewal:
         # It doubles with each silence, so that a cluster that is slow everywhere gets the time that it needs.
         limit = self._client.patience_seconds
         attempts = Attempts(KEEP_ALIVE, endpoints, deadline, can_log_in=self._client.has_user)
-        pool = self._client.pool
+        pool = self._client._pool
         while True:
             began_at = monotonic()
             try:
@@ -56,7 +56,7 @@ class Renewal:
                     limit *= 2
             except BaseException as error:
                 if self._stream is not None and isinstance(error, CANCELLATION):
-                    self._client.note_cancelled(self._client.connection_of(self._stream), began_at)
+                    self._client._note_cancelled(self._client.connection_of(self._stream), began_at)
                 self.close()  # the next renewal would take the answer to this one for its own
                 raise
             else:
@@ -86,7 +86,7 @@ class Renewal:
         stream.write(self._request)
         seconds = patience if deadline is None else min(patience, max(deadline - monotonic(), 0.0))
         try:
-            message = self._client.pool.read(stream, None if seconds == inf else seconds)
+            message = self._client._pool.read(stream, None if seconds == inf else seconds)
         except TimeoutError:
             raise timeout_error() from None
         if message is None:

@@ -114,7 +114,7 @@ class Leases(_Service):
         The renewals happen while the caller iterates: if it does something else for longer than the TTL, the lease
         expires.
         """
-        pool = self._client.pool
+        pool = self._client._pool
         with self.renewal(lease_id) as renewal:
             while (answer := renewal.renew(None)).TTL > 0:
                 yield answer
@@ -186,7 +186,7 @@ class Maintenance(_Service):
         if member_id or alarm:
             request = rpc.AlarmRequest(action=rpc.AlarmRequest.DEACTIVATE, memberID=member_id, alarm=alarm)
             return self._client.call(method.MAINTENANCE_ALARM, request, timeout)
-        disarmed, pool = rpc.AlarmResponse(), self._client.pool
+        disarmed, pool = rpc.AlarmResponse(), self._client._pool
         for raised in (self.alarms(timeout=timeout)).alarms:
             pool.check_open()
             answer = self.disarm(raised.memberID, raised.alarm, timeout=timeout)

@@ -629,8 +629,6 @@ class Client:
         """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
         return self._connections.current(is_exposed=True)
 
-    _plain_rpc = rpc  # see `borrow_rpc`
-
     def call(
         self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
     ) -> Answer:

@@ -60,7 +60,7 @@ class _Clients:
 
     @property
     def is_stale(self) -> bool:
-        return any(client.pool.unused_seconds() > UNUSED_SECONDS_MAX for client in self.by_endpoints.values())
+        return any(client._pool.unused_seconds() > UNUSED_SECONDS_MAX for client in self.by_endpoints.values())
 
     def close(self) -> None:
         """Close the connections, from any thread."""
@@ -100,7 +100,7 @@ class _Loan:
         # At the interpreter's exit, even `sys` may be gone.
         if self.clients is not None and sys and not sys.is_finalizing() and self.clients.is_reusable:
             self.clients.thread = None
-            if sum(client.pool.set_idle() for client in self.clients.by_endpoints.values()):
+            if sum(client._pool.set_idle() for client in self.clients.by_endpoints.values()):
                 self._idle.append(self.clients)
                 _limit_idle_clients(self._idle)
 

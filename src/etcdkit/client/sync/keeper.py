@@ -23,7 +23,7 @@ class Keeper(Generic[AnyClient]):
 
     def __init__(self, client: AnyClient) -> None:
         spare: Any = getattr(client, "_spare", None)
-        has_spare = isinstance(getattr(spare, "owner_lifecycle", None), Lifecycle)  # a mock has every attribute
+        has_spare = spare is not None
         self.spare: AnyClient = spare if has_spare else client
         self.lifecycle: Lifecycle = spare.owner_lifecycle if has_spare else Lifecycle()
         self.block: AbstractContextManager[object] = spare if has_spare else nullcontext()

@@ -43,7 +43,7 @@ class SharedLogin(Login):
     def renew(self, client: Caller, deadline: float | None) -> None:
         if count_entries() > 1:  # in a signal handler: the shared login may wait for this thread
             return super().renew(client, deadline)
-        pool = client.pool
+        pool = client._pool
         client.connected(deadline)  # if no member can be reached, this says why
         home, own = current_home(), _Attempt(pool)
         try:

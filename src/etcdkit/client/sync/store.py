@@ -38,9 +38,6 @@ class Store(Protocol):
 
 def borrow_rpc(client: Any) -> RpcClient:
     """Return `client.rpc` for a use that ends before its thread, so that the next thread may have the connections."""
-    plain = getattr(type(client), "_plain_rpc", None)
-    if plain is None or plain is not type(client).rpc:  # a thin client, a mock, or a subclass with its own `rpc`
-        borrowed: RpcClient = client.rpc
-    else:
-        borrowed = client._connections.current()
+    connections = getattr(client, "_connections", None)  # a thin client and a scope have none
+    borrowed: RpcClient = client.rpc if connections is None else connections.current()
     return borrowed

@@ -274,7 +274,7 @@ def test_calls_without_an_answer_do_not_cause_too_many_pings(member, monkeypatch
     async def scenario():
         async with AsyncRpcClient([member(None, *[SILENCE] * 99).address], command_timeout=PATIENCE_SECONDS) as client:
             await put(client)
-            channel = client.pool.find_ready(0).channel
+            channel = client._pool.find_ready(0).channel
             session = await channel.connect()
             for _ in range(8):
                 await give_up(client, ending)
@@ -299,7 +299,7 @@ async def give_up(client, ending):
 def test_a_hung_member_is_left_however_the_call_ends(member, monkeypatch, http2, ending):
     async def scenario(hung):
         async with AsyncRpcClient([hung, well.address], command_timeout=PATIENCE_SECONDS) as client:
-            connection = await client.pool.dial(0, None)
+            connection = await client._pool.dial(0, None)
             await give_up(client, ending)
             for _ in range(4):
                 await put(client)
@@ -320,7 +320,7 @@ def test_a_hung_member_is_left_however_the_call_ends(member, monkeypatch, http2,
 def test_one_brief_timeout_does_not_fail_the_other_calls(monkeypatch, endpoints, timeouts, is_dropped):
     async def scenario(paused):
         async with AsyncRpcClient([paused] * endpoints) as client:
-            channel = (await client.pool.dial(0, None)).channel
+            channel = (await client._pool.dial(0, None)).channel
             monkeypatch.setattr(type(client.health), "next", lambda _: 0)
             write = await channel.begin(method.KV_PUT.path, b"", None, ())
             for timeout in timeouts:
@@ -338,7 +338,7 @@ def test_one_brief_timeout_does_not_fail_the_other_calls(monkeypatch, endpoints,
 def test_a_cancellation_does_not_fail_the_other_calls(monkeypatch, http2):
     async def scenario(paused):
         async with AsyncRpcClient([paused], command_timeout=PATIENCE_SECONDS) as client:
-            connection = await client.pool.dial(0, None)
+            connection = await client._pool.dial(0, None)
             write = await connection.channel.begin(method.KV_PUT.path, b"", None, ())
             connection.doubt(is_cancelled=True)
             await until(lambda: not connection.channel.is_being_checked)
@@ -394,18 +394,6 @@ def test_a_read_ends_with_its_time_if_all_are_silent(run, member):
     assert late.value.code == DEADLINE_EXCEEDED
 
 
-def test_a_watch_reports_once_that_there_is_no_leader(run, member):
-    reports = []
-
-    def start(client):
-        watch = client.watch(watch_request(b"a"))
-        watch.on_leaderless = reports.append
-        return watch.start(PATIENCE_SECONDS)
-
-    run([member(NoLeader(), NoLeader())], start)
-    assert reports == [True, False]
-
-
 def test_streams_go_on_after_an_internal_error(run, member):
     """etcd with TLS ends its streams without a status when it stops."""
     broken = EtcdError("server closed the stream without sending trailers", INTERNAL)
@@ -444,7 +432,7 @@ def test_a_connection_without_stream_ids_is_replaced(run, member):
             raise ConnectionError("No more Stream ID available")
 
     def use_up(client):
-        channel = client.pool.find_ready(0).channel
+        channel = client._pool.find_ready(0).channel
         channel._session = UsedUp(channel._session)
 
     well = member()
@@ -472,7 +460,7 @@ def test_connections_end_with_their_loop(member):
     async def leave_open():
         client = AsyncRpcClient([well.address], command_timeout=PATIENCE_SECONDS)
         await put(client)
-        return client, client.pool.find_ready(0).channel._session.transport.get_extra_info("socket")
+        return client, client._pool.find_ready(0).channel._session.transport.get_extra_info("socket")
 
     well = member()
     _, sock = asyncio.run(leave_open())

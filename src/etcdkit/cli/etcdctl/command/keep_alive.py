@@ -65,5 +65,5 @@ def _renew(client: RpcClient, lease_id: int, first_seconds: float) -> Iterator[L
             yield response
             # From the request, because the answer may have been on its way for a long time.
             deadline = renewal.sent_at + response.TTL
-            client.pool.pause(renewal.sent_at + response.TTL / attempts.KEEP_ALIVES_PER_TTL - monotonic())
+            client._pool.pause(renewal.sent_at + response.TTL / attempts.KEEP_ALIVES_PER_TTL - monotonic())
     raise timeout_error("a whole TTL has passed since the last request")

@@ -15,7 +15,7 @@ class SlowLease:
     """A client whose answers take `delay` seconds of its own clock. The lease has a TTL of 30 for `count` renewals."""
 
     def __init__(self, delay, count):
-        self.lease = self.pool = self
+        self.lease = self._pool = self
         self.delay, self.count, self.now, self.deadlines = delay, count, 0, []
         self.is_gone = threading.Event()
 
