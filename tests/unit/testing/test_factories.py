@@ -64,6 +64,7 @@ def test_first(etcd, etcd_env, request):
     request.getfixturevalue("late")
     etcd.register("left/a", "", ttl=600).__enter__()
     Client(timeout=None).register("left/b", "", ttl=600).__enter__()
+    etcd.queue("left/q").schedule("tick", "", every=0.01).__enter__()
 
 def test_next(etcd):
     while not etcd.get("late", timeout=None):
