@@ -270,7 +270,7 @@ class ServerSession:
     # ---- receiving
 
     def _maybe_receive(self) -> bool:
-        if not self.alive or self._is_clogged():
+        if self._life == states.LIFE_STOPPED or self._is_clogged():
             return False
         if self.conduct.fault:
             raise DenialOfServiceError(self.conduct.fault)

@@ -98,7 +98,7 @@ class ServerStream:
 
     def __del__(self) -> None:
         """If a handler dropped a cancelled call without answering it, the call ends here."""
-        if self.is_running:
+        if self._handler_state == states.HANDLER_RUNNING:
             self._stop_running()
 
     # ---- states
@@ -283,14 +283,15 @@ class ServerStream:
     def _count_pending(self) -> None:
         """A unary request stays in memory until the stream is closed and the handler has ended."""
         size = 0
-        if self.is_running or not self.is_gone:
+        if self._handler_state == states.HANDLER_RUNNING or self._stream_state != states.STREAM_GONE:
             size = CALL_BYTES + self._request.size_bytes + (0 if self._claim else len(self.message or b""))
         self.accounts.calls.add(size - self._pending_bytes)
         self._pending_bytes = size
 
     def _drop_upload(self) -> None:
         self._request_state = change(self._request_state, states.REQUEST_OVER)
-        self.input.drop(len(self.input.data))
+        if self.input.data:
+            self.input.drop(len(self.input.data))
         if self.message is None:
             self._release_claim()
 
@@ -432,7 +433,7 @@ class ServerStream:
             self._begun_at = monotonic()
 
     def _stop_running(self) -> None:
-        if self.is_running:
+        if self._handler_state == states.HANDLER_RUNNING:
             self._handler_state = change(self._handler_state, states.HANDLER_ENDED)
             self.session.running -= 1
             self.session.zombies -= self.is_gone
