@@ -32,6 +32,7 @@ has() {
     helm) command -v helm || .clients/helm/bin/helm version ;;
     java) command -v javac && command -v mvn ;;
     chromium) command -v chromium ;;
+    nss) command -v certutil && command -v pk12util ;;
     spin) PATH=$folder/usr/bin:$PATH spin -V | grep '^Spin Version' ;;
     node) command -v node && command -v npm && timeout 20 npm view etcd3@1.1.2 version ;;
     etcd-*) [ -x ".reference/${1#etcd-}/etcdutl" ] ;;
@@ -60,6 +61,8 @@ get() {
         --override-channels --channel conda-forge --no-deps kubernetes-helm=4 ;;
     java) install default-jdk-headless maven ;;
     chromium) install chromium ;;
+    # They give Chromium its certificates.
+    nss) install libnss3-tools ;;
     etcd-*) tools/build_etcd.sh "${1#etcd-}" ;;
     benchmark) tools/build_benchmark.sh ;;
     raft-scenarios)
@@ -110,6 +113,6 @@ elif [ "${1:-}" = faults ]; then
 else
   # Go compiles while apt waits for the network and the disk.
   provide etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 benchmark raft-scenarios &
-  provide etcd34 prometheus vipmanager haproxy nginx uwsgi postgresql chromium node helm
+  provide etcd34 prometheus vipmanager haproxy nginx uwsgi postgresql chromium nss node helm
   wait
 fi

@@ -10,8 +10,10 @@ from urllib.parse import quote
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.rpc.request import put_request
 from tests.support.browser import Browser, Page
 from tests.support.dashboard_data import SCRIPT
+from tests.support.etcdctl import PATIENT_COMMAND, PATIENT_DIAL, ctl
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 CONFIG = "/app/orders/config"
@@ -21,6 +23,12 @@ def put_patiently(cluster, member, key, value):
     """Write at a member, also during an election; return the revision."""
     with cluster.client(member, timeout=3) as client:
         return wait_until(lambda: client.kv.put(key, value), "a put", ignoring=EtcdError).header.revision
+
+
+def put_many(client, keys, value=b"", lease=0):
+    keys = list(keys)
+    for start in range(0, len(keys), 100):
+        client.kv.txn(success=[put_request(key, value, lease=lease) for key in keys[start : start + 100]])
 
 
 def go(page: Page, view: str) -> None:
@@ -144,9 +152,15 @@ def end_lease(page: Page, client: RpcClient) -> None:
     """End the lease of who holds the lock: the next one has it then."""
     go(page, "leases")
     page.wait_text("node-a")
+    holder = page.run("document.querySelector('.lock .link').textContent")
+    pairs = client.kv.get(b"/locks/", prefix=True).kvs
+    go(page, next(f"leases/{pair.lease:x}" for pair in pairs if pair.value.decode() == holder))
+    page.wait_text("1 key.")
     page.click("End")
     page.click("End lease")
-    page.wait("!document.querySelector('.locks').innerText.includes('node-a')")
+    page.wait_text("This lease has ended.")
+    go(page, "leases")
+    page.wait_text("held by node-b")
 
 
 def care(page: Page, browser: Browser) -> None:
@@ -179,6 +193,13 @@ def care(page: Page, browser: Browser) -> None:
     page.wait_text("It does not vote, so the quorum stays as it is.")
     page.click("Remove")
     page.wait("document.querySelectorAll('section:last-child tbody tr').length === 3")
+
+
+def run_commands(endpoint: str, *commands: str) -> None:
+    """Run commands of etcdctl; spaces separate their words."""
+    for words in commands:
+        done = ctl(endpoint, PATIENT_DIAL, PATIENT_COMMAND, *words.split())
+        assert done.returncode == 0, done.stderr
 
 
 def log_in(page: Page, user: str, password: str) -> None:

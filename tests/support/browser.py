@@ -59,13 +59,13 @@ _FIND: Final = """(text) => {
 class Browser:
     """One Chromium process. Invariant: it has ended when the block is left."""
 
-    def __init__(self, program: Path, folder: Path) -> None:
+    def __init__(self, program: Path, folder: Path, environment: Mapping[str, str] | None = None) -> None:
         self._profile = folder / "chromium"
         # Chromium refuses to run as root in its sandbox.
         flags = [*FLAGS, "--no-sandbox"] if os.geteuid() == 0 else FLAGS
         with (folder / "chromium.log").open("wb") as log:
             command = [str(program), *flags, f"--user-data-dir={self._profile}", "about:blank"]
-            self._process = subprocess.Popen(command, stdout=log, stderr=log)
+            self._process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, **(environment or {})})
         self._resources = ExitStack()
         self._connection: ClientConnection | None = None
         self._next_id = 0

@@ -1,11 +1,13 @@
 """The dashboard in a real browser: it never shows old data as current."""
 
+import json
 from contextlib import ExitStack
 
 import pytest
 
 from tests.e2e import dashboard_walk as walk
 from tests.support.harness_cluster import start_etcd_cluster
+from tests.support.lent_dashboard import lent
 from tests.support.ours import ours_binary
 from tests.support.reference import reference_binary
 
@@ -23,6 +25,11 @@ TIME_THE_MARK = """{
   });
   const note = () => document.body.dataset.age === "silent" && (window.delay ??= performance.now() - answeredAt);
   new MutationObserver(note).observe(document.body, { attributes: true });
+}"""
+# Otherwise etcdctl would go on with another member, and miss nothing.
+HOLD_WATCHES = """{
+  const real = fetch;
+  fetch = (url, options) => (url === "api/watch" && window.isHeld ? Promise.reject(new Error()) : real(url, options));
 }"""
 
 
@@ -96,7 +103,7 @@ def test_each_view_of_a_dead_member_is_marked(browser, clusters):
 def test_etcdctl_goes_on_with_another_member(browser, clusters, whose, fault):
     cluster = clusters(whose)
     first, second, _ = cluster.members
-    with walk.lent(first.endpoint) as address, ExitStack() as stack:
+    with lent(first.endpoint) as address, ExitStack() as stack:
         page = browser.open(address)
         page.wait(HEALTHY)
         walk.go(page, "live")
@@ -124,3 +131,36 @@ def test_a_hidden_tab_asks_nothing_and_knows_its_age(browser, clusters):
         assert page.run("performance.getEntriesByType('resource').filter(it => it.name.endsWith('pulse'))") == []
         assert "Unknown. Last known" in page.text
     page.wait(f"document.querySelector('.verdict').innerText.startsWith('Degraded: m2') && !({IS_GREY})")
+
+
+@pytest.mark.parametrize("whose", ["ours", "real"])
+def test_live_keeps_a_row_for_what_was_compacted(browser, clusters, whose):
+    cluster = clusters(whose)
+    first, second, _ = cluster.members
+    with lent(first.endpoint) as address:
+        page = browser.open(f"{first.client_url}/dashboard/" if whose == "ours" else address)
+        page.wait(HEALTHY)
+        page.run(HOLD_WATCHES)
+        walk.go(page, "live")
+        page.wait_text("Waiting for changes")
+        page.run("window.isHeld = true")
+        first.kill()
+        for key in (b"/lost/1", b"/lost/2", b"/kept/1", b"/kept/2"):
+            revision = walk.put_patiently(cluster, second, key, b"")
+        with cluster.client(second) as client:
+            client.kv.compact(revision - 1, physical=True)
+        first.start()
+        page.run("window.isHeld = false")
+        page.wait_text("/kept/2")
+        assert f"to {revision - 2} have been compacted" in page.text and "/kept/1" in page.text
+
+
+def test_the_source_of_a_snapshot_stays_when_sizes_change(browser, clusters):
+    cluster = clusters("ours")
+    page = browser.open(f"{cluster.members[0].client_url}/dashboard/#/care")
+    page.wait("document.querySelector('select')?.options.length === 3")
+    page.run("document.querySelector('select').selectedIndex = 2")
+    before = page.run("document.querySelector('select').innerText")
+    walk.put_patiently(cluster, cluster.members[0], b"/large", bytes(1_400_000))
+    page.wait(f"document.querySelector('select').innerText !== {json.dumps(before)}")
+    assert page.run("document.querySelector('select').selectedOptions[0].text").startswith("m2")

@@ -2,7 +2,6 @@
 
 import json
 from base64 import b64encode
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -10,9 +9,7 @@ import pytest
 from etcdkit.client.keys.export_file import ExportWriter
 from etcdkit.pb.kv_pb2 import KeyValue
 from tests.e2e import dashboard_walk as walk
-from tests.support.browser import Browser
 from tests.support.harness import start_etcd
-from tests.support.machine import find_program, need
 from tests.support.ours import ours_binary
 from tests.support.patient_client import patient_client
 
@@ -23,16 +20,14 @@ EXPORTED = {b"/i/crlf": b"a=1\r\n", b"/i/empty": b"", b"/i/leased": b"x", b"/i/\
 
 
 @pytest.fixture(scope="module")
-def running(tmp_path_factory):
-    program = need("chromium", partial(find_program, "chromium"))
+def running(tmp_path_factory, chromium):
     folder = tmp_path_factory.mktemp("dashboard")
     # Fewer operations than the page puts into one transaction.
     with (
         start_etcd(folder, binary=ours_binary("etcd"), flags=["--max-txn-ops=64"]) as etcd,
         patient_client([etcd.endpoint]) as client,
-        Browser(program, folder) as browser,
     ):
-        page = browser.open(f"{etcd.client_url}/dashboard/")
+        page = chromium.open(f"{etcd.client_url}/dashboard/")
         page.wait_text("Healthy:")
         yield page, client
 
@@ -202,8 +197,6 @@ def test_a_released_export_is_imported_however_it_was_saved(page, kv, tmp_path):
         (
             text.encode(),
             windows.encode(),
-            windows.encode("utf-16-le"),
-            windows.encode("utf-16-be"),
             (windows + " \t\n" + windows).encode(),
             text.replace("\n", "\r").rstrip().encode(),
         )
@@ -211,6 +204,14 @@ def test_a_released_export_is_imported_however_it_was_saved(page, kv, tmp_path):
         kv.delete(b"", prefix=True)
         assert import_file(page, tmp_path / f"{number}.jsonl", content).startswith("4 keys written, 0 keys left")
         assert stored(kv) == EXPORTED
+
+
+def test_a_file_in_another_encoding_is_named_and_refused(page, kv, tmp_path):
+    text = '{"key":"L2E=","value":"MQ==","note":"é"}\n'
+    for encoding in ("utf-16", "utf-16-le", "utf-16-be", "utf-32", "cp1252"):
+        said = import_file(page, tmp_path / f"{encoding}.jsonl", text.encode(encoding))
+        assert said == f"The file {encoding}.jsonl is not in UTF-8. Save it as UTF-8. Nothing was written."
+    assert stored(kv) == {}
 
 
 def test_a_bad_line_is_named_and_nothing_is_written(page, kv, tmp_path):

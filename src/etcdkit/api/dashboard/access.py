@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from etcdkit.api.dashboard.calls import ClusterCalls, asks_for_login
 from etcdkit.api.dashboard.fields import Fields, encode
@@ -15,6 +15,23 @@ from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
 ROOT: Final = "root"
+
+
+class Rights(NamedTuple):
+    """Start and end of ranges of keys, sorted. The end ZERO_BYTE means: no end."""
+
+    read: list[tuple[bytes, bytes]]
+    write: list[tuple[bytes, bytes]]
+
+    def may_read(self, key: bytes) -> bool:
+        return _is_within(self.read, key)
+
+    def may_write(self, key: bytes) -> bool:
+        return _is_within(self.write, key)
+
+
+def _is_within(ranges: list[tuple[bytes, bytes]], key: bytes) -> bool:
+    return any(start <= key and (end == ZERO_BYTE or key < end) for start, end in ranges)
 
 
 async def log_in(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
@@ -97,15 +114,24 @@ async def explain_access(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
 
 async def list_rights(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return what the page may offer to a user: all, or the sorted ranges of keys to read and to write."""
-    name = fields.text("name")
-    if await _is_enabled(calls) is False or ROOT in (await _read_user(calls, name))["roles"]:
+    rights = await find_rights(calls, fields.text("name"))
+    if rights is None:
         return {"may_all": True}
-    permissions = await _list_permissions(calls, name)
     return {
         "may_all": False,
-        "read": [[*map(encode, each)] for each in _ranges_of(permissions, auth_pb2.Permission.WRITE)],
-        "write": [[*map(encode, each)] for each in _ranges_of(permissions, auth_pb2.Permission.READ)],
+        "read": [[*map(encode, each)] for each in rights.read],
+        "write": [[*map(encode, each)] for each in rights.write],
     }
+
+
+async def find_rights(calls: ClusterCalls, name: str) -> Rights | None:
+    """Return the ranges that a user's roles name; None if the user may do everything."""
+    if await _is_enabled(calls) is False or ROOT in (await _read_user(calls, name))["roles"]:
+        return None
+    permissions = await _list_permissions(calls, name)
+    return Rights(
+        read=_ranges_of(permissions, auth_pb2.Permission.WRITE), write=_ranges_of(permissions, auth_pb2.Permission.READ)
+    )
 
 
 async def list_readable_ranges(calls: ClusterCalls, name: str) -> list[tuple[bytes, bytes]]:

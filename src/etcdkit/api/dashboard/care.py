@@ -16,8 +16,8 @@ _URL_BEGINNINGS: Final = ("http://", "https://", "unix://", "unixs://")
 
 
 async def compact(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
-    """Forget the history before a revision."""
-    await calls.call(method.KV_COMPACT, rpc.CompactionRequest(revision=fields.number("revision")))
+    """Forget the history before a revision. Return once it is gone, so that a defragmentation frees its space."""
+    await calls.call(method.KV_COMPACT, rpc.CompactionRequest(revision=fields.number("revision"), physical=True))
     return {}
 
 

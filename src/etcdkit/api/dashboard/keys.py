@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 from contextlib import aclosing
 from typing import Any, Final
 
 from etcdkit.api.dashboard.calls import ClusterCalls
-from etcdkit.api.dashboard.fields import Fields, encode
+from etcdkit.api.dashboard.fields import INT64_MAX, Fields, encode
+from etcdkit.base.errors import Compacted, EtcdError, NoSpace
+from etcdkit.base.loop.tasks import wait_for_turn
 from etcdkit.client.aio.keys import read_parts
 from etcdkit.client.keys.history import VersionReader
 from etcdkit.client.keys.imports import (
@@ -23,6 +26,9 @@ from etcdkit.pb import rpc_pb2 as rpc
 
 HISTORY_VERSIONS_MAX: Final = 20
 HISTORY_BYTES_MAX: Final = 4 * 1024 * 1024
+# One request looks for a deleted key at so many revisions, so many at a time.
+SEARCHED_REVISIONS_MAX: Final = 500
+SEARCHED_AT_ONCE: Final = 25
 
 
 async def read_key(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
@@ -56,6 +62,33 @@ async def read_history(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     return {"versions": versions, "end": "compacted" if reader.end == "compacted" else "created", "next": 0}
 
 
+async def find_last_revision(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
+    """Return in `found` the last revision up to `revision` at which a key existed; or the `next` one to look at.
+
+    Both are 0 if the history has no such revision. A watch would be faster, but it does not tell when it has seen all,
+    and upstream loads the whole history into memory for it.
+    """
+    key, newest = fields.data("key"), fields.number("revision")
+
+    async def count(revision: int) -> int | None:
+        request = range_request(key, revision=revision, count_only=True)
+        try:
+            return (await calls.call(method.KV_RANGE, request)).count
+        except EtcdError as error:
+            if error.text != Compacted.text:
+                raise
+            return None
+
+    following = max(newest - SEARCHED_REVISIONS_MAX, 0)
+    for high in range(newest, following, -SEARCHED_AT_ONCE):
+        revisions = range(high, max(high - SEARCHED_AT_ONCE, following), -1)
+        for revision, found in zip(revisions, await asyncio.gather(*map(count, revisions)), strict=True):
+            if found != 0:
+                return {"found": revision if found else 0, "next": 0}
+        await wait_for_turn("dashboard")
+    return {"found": 0, "next": following}
+
+
 async def save_key(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Write a value if the key is still as the page has seen it; `modified` 0: if it does not exist.
 
@@ -75,20 +108,36 @@ async def save_key(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
 
 
 async def count_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
-    """Return how many keys begin with `prefix`."""
-    request = range_request(fields.data("prefix"), prefix=True, count_only=True)
-    return {"count": (await calls.call(method.KV_RANGE, request)).count}
+    """Return how many keys begin with `prefix`, and at which revision."""
+    answer = await calls.call(method.KV_RANGE, range_request(fields.data("prefix"), prefix=True, count_only=True))
+    return {"count": answer.count, "revision": answer.header.revision}
 
 
 async def delete_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
-    """Delete one key if it is still as the page has seen it, or all keys that begin with `prefix`."""
-    prefix = fields.data("prefix")
-    if prefix:
-        deleted = await calls.call(method.KV_DELETE_RANGE, delete_request(prefix, prefix=True))
-        return {"deleted": deleted.deleted}
-    key = fields.data("key")
-    request = txn_request([compare("mod", key, "=", fields.number("modified"))], [delete_request(key)])
-    answer = await calls.call(method.KV_TXN, request)
+    """Delete one key if it is still as the page has seen it, or all keys that begin with `prefix`.
+
+    With the `revision` at which they were counted, none is deleted if one of them was created later.
+    """
+    prefix, key, counted = fields.data("prefix"), fields.data("key"), fields.number("revision")
+    request = delete_request(prefix or key, prefix=bool(prefix))
+    newer = range_request(request.key, range_end=request.range_end, keys_only=True, limit=1)
+    if not prefix:
+        guard = compare("mod", key, "=", fields.number("modified"))
+        newer.min_mod_revision = min(fields.number("modified") + 1, INT64_MAX)
+    elif counted:
+        newer.min_create_revision = min(counted + 1, INT64_MAX)
+        guard = compare("create", request.key, "<", newer.min_create_revision)
+        guard.range_end = request.range_end
+    else:
+        return {"deleted": (await calls.call(method.KV_DELETE_RANGE, request)).deleted}
+    try:
+        answer = await calls.call(method.KV_TXN, txn_request([guard], [request]))
+    except EtcdError as error:
+        if error.text != NoSpace.text:
+            raise
+        # Above its quota, etcd 3.5.1 refuses every transaction. It refuses puts too, so none comes between these calls.
+        has_newer = bool((await calls.call(method.KV_RANGE, newer)).kvs)
+        return {"deleted": 0 if has_newer else (await calls.call(method.KV_DELETE_RANGE, request)).deleted}
     return {"deleted": answer.responses[0].response_delete_range.deleted if answer.succeeded else 0}
 
 

@@ -3,6 +3,8 @@
 A lock is a queue of keys `name/<lease in hexadecimal>`; the one that was created first has it. So do `etcdctl lock`,
 the Lock and Election services, and Go's package concurrency. A semaphore of the Python client has its limit in the
 values of these keys.
+
+etcd lists all leases or none. So a user who is not root gets the leases of the keys that the roles cover.
 """
 
 from __future__ import annotations
@@ -10,81 +12,165 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Iterable, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
+from etcdkit.api.dashboard.access import Rights, find_rights
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import INT64_MAX, Fields, encode
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
+from etcdkit.base.loop.tasks import wait_for_turn
 from etcdkit.client.aio.places import is_place
+from etcdkit.client.keys.prefix import PAGE_BYTES, PAGE_KEYS_FIRST, PAGE_KEYS_MAX
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.request import range_request
+from etcdkit.client.rpc.request import ZERO_BYTE, range_request
 from etcdkit.pb import rpc_pb2 as rpc
 
 LEASES_MAX: Final = 200
 # Each lease costs a call to the leader.
 LEASES_SEARCHED_MAX: Final = 1000
 KEYS_SHOWN_MAX: Final = 20
+# Of a lease that is asked for alone.
+KEYS_MAX: Final = 200
+# One request looks for a user's leases in so many pages of keys: at most about 10,000 keys.
+KEY_PAGES_MAX: Final = 48
 # A lease that expired while it was asked for.
 _GONE: Final = -1
 _SEMAPHORE: Final = re.compile(rb"semaphore of ([1-9][0-9]{0,8})")
 
 
+class _Lease(NamedTuple):
+    id: int
+    left: int
+    granted: int
+    keys: list[bytes]  # sorted; those that the user may read
+    has_hidden_keys: bool
+
+
 async def list_leases(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
-    """Return up to LEASES_MAX leases, those that end first at the top, and the queues. With `lease`, only that one."""
+    """Return a page of leases in the order of their IDs, and the queues. With `lease`, a page of that one's keys.
+
+    `next` has the fields that ask for the next page, or is None.
+    """
+    rights = await find_rights(calls, fields.text("name")) if fields.text("name") else None
     if fields.text("lease"):
-        ids = [fields.id("lease", most=INT64_MAX)]
+        return await _list_keys(calls, fields, rights)
+    start, from_key, text = fields.number("start"), fields.data("from_key"), fields.data("text").lower()
+    if rights is None:
+        listed = (await calls.call(method.LEASE_LEASES, rpc.LeaseLeasesRequest())).leases
+        known: dict[int, list[bytes]] = {lease.ID: [] for lease in listed}
+        next_key = b""
     else:
-        ids = [lease.ID for lease in (await calls.call(method.LEASE_LEASES, rpc.LeaseLeasesRequest())).leases]
-    found: list[rpc.LeaseTimeToLiveResponse] = []
-    hidden: set[int] = set()
-    for start in range(0, min(len(ids), LEASES_SEARCHED_MAX), LEASES_MAX):
-        found += await asyncio.gather(*(_ask(calls, lease, hidden) for lease in ids[start : start + LEASES_MAX]))
-    living = sorted((answer for answer in found if answer.TTL != _GONE), key=lambda answer: (answer.TTL, answer.ID))
-    names = [] if fields.text("lease") else _find_queues(living)
-    queues = await asyncio.gather(*(_read_queue(calls, name) for name in names))
+        known, next_key = await _find_leased_keys(calls, rights, from_key)
+    ids = sorted(known)[start : start + LEASES_SEARCHED_MAX]
+    found: list[_Lease] = []
+    for at in range(0, len(ids), LEASES_MAX):
+        found += await asyncio.gather(*(_ask(calls, each, known[each], rights) for each in ids[at : at + LEASES_MAX]))
+    living = [lease for lease in found if lease.left != _GONE]
+    matching = [lease for lease in living if any(text in it.lower() for it in (b"%x" % lease.id, *lease.keys))]
+    end = start + (ids.index(matching[LEASES_MAX].id) if len(matching) > LEASES_MAX else len(ids))
+    queues = await asyncio.gather(*(_read_queue(calls, name) for name in _find_queues(living)))
     return {
-        "count": len(ids),
-        "searched": len(found) - len(hidden),  # the leases among whose keys locks were looked for
-        "leases": [{**_describe(answer), "has_hidden_keys": answer.ID in hidden} for answer in living[:LEASES_MAX]],
+        "count": len(known),
+        "searched": len(found),  # the leases among whose keys locks were looked for
+        "is_complete": not from_key and not next_key,  # whether `count` is of all keys
+        "end": end,
+        "next": _next_page(end, len(known), from_key, next_key),
+        "leases": [_describe(lease, rights, lease.keys[:KEYS_SHOWN_MAX]) for lease in matching[:LEASES_MAX]],
         "locks": [queue for queue in queues if queue is not None],
     }
 
 
-async def _ask(calls: ClusterCalls, lease: int, hidden: set[int]) -> rpc.LeaseTimeToLiveResponse:
-    """Return the lease; without its keys if the user may not read one of them, and then add it to `hidden`."""
-    try:
-        return await calls.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=lease, keys=True))
-    except EtcdError as error:
-        if error.text == LeaseNotFound.text:
-            return rpc.LeaseTimeToLiveResponse(ID=lease, TTL=_GONE)
-        if error.text != PermissionDenied.text:
-            raise
-    hidden.add(lease)
-    return await calls.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=lease))
-
-
-def _describe(answer: rpc.LeaseTimeToLiveResponse) -> dict[str, Any]:
+async def _list_keys(calls: ClusterCalls, fields: Fields, rights: Rights | None) -> dict[str, Any]:
+    start, from_key, next_key = fields.number("start"), fields.data("from_key"), b""
+    lease = await _ask(calls, fields.id("lease", most=INT64_MAX), [], rights)
+    if lease.has_hidden_keys and rights is not None:
+        known, next_key = await _find_leased_keys(calls, rights, from_key)
+        lease = lease._replace(keys=known.get(lease.id, []))
+    shown = lease.keys[start : start + KEYS_MAX]
     return {
-        "id": f"{answer.ID:x}",
-        "left": answer.TTL,
-        "granted": answer.grantedTTL,
-        "keys": [encode(key) for key in answer.keys[:KEYS_SHOWN_MAX]],
-        "key_count": len(answer.keys),
+        "next": _next_page(start + len(shown), len(lease.keys), from_key, next_key),
+        "leases": [] if lease.left == _GONE else [_describe(lease, rights, shown)],
     }
 
 
-def _find_queues(leases: Iterable[rpc.LeaseTimeToLiveResponse]) -> Sequence[bytes]:
+def _next_page(end: int, count: int, from_key: bytes, next_key: bytes) -> dict[str, Any] | None:
+    if end < count:
+        return {"start": end, "from_key": encode(from_key)}
+    return {"start": 0, "from_key": encode(next_key)} if next_key else None
+
+
+async def _find_leased_keys(calls: ClusterCalls, rights: Rights, start: bytes) -> tuple[dict[int, list[bytes]], bytes]:
+    """Return the readable keys from `start` on by their lease, and where to go on if keys are left.
+
+    This reads the values too, because etcd 3.7 leaves out the lease with them.
+    """
+    found: dict[int, list[bytes]] = {}
+    limit, pages = PAGE_KEYS_FIRST, 0
+    for low, high in rights.read:
+        start = max(start, low)
+        while high == ZERO_BYTE or start < high:
+            if pages == KEY_PAGES_MAX:
+                return found, start
+            answer = await calls.call(method.KV_RANGE, range_request(start or ZERO_BYTE, range_end=high, limit=limit))
+            await wait_for_turn("dashboard")
+            for pair in answer.kvs:
+                start = pair.key + ZERO_BYTE
+                if pair.lease:
+                    found.setdefault(pair.lease, []).append(pair.key)
+            if not answer.more:
+                break
+            pages += 1
+            limit = max(1, min(2 * limit, PAGE_KEYS_MAX, PAGE_BYTES * limit // answer.ByteSize()))
+    return found, b""
+
+
+async def _ask(calls: ClusterCalls, lease: int, known_keys: list[bytes], rights: Rights | None) -> _Lease:
+    """Return the lease; only with `known_keys` if the cluster refuses to list its keys."""
+    try:
+        answer = await calls.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=lease, keys=True))
+    except EtcdError as error:
+        if error.text == LeaseNotFound.text:
+            return _Lease(lease, _GONE, 0, [], has_hidden_keys=False)
+        if error.text != PermissionDenied.text:
+            raise
+        answer = await calls.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=lease))
+        return _Lease(lease, answer.TTL, answer.grantedTTL, known_keys, has_hidden_keys=True)
+    # Older releases of etcd list all keys to everybody.
+    keys = sorted(key for key in answer.keys if rights is None or rights.may_read(key))
+    return _Lease(lease, answer.TTL, answer.grantedTTL, keys, has_hidden_keys=len(keys) < len(answer.keys))
+
+
+def _describe(lease: _Lease, rights: Rights | None, shown: list[bytes]) -> dict[str, Any]:
+    # etcd lets everybody end a lease without keys, but nothing shows whose it is.
+    may_write = rights is None or (bool(lease.keys) and all(map(rights.may_write, lease.keys)))
+    return {
+        "id": f"{lease.id:x}",
+        "left": lease.left,
+        "granted": lease.granted,
+        "keys": [encode(key) for key in shown],
+        "key_count": len(lease.keys),
+        "has_hidden_keys": lease.has_hidden_keys,
+        "may_end": may_write and not lease.has_hidden_keys,
+    }
+
+
+def _find_queues(leases: Iterable[_Lease]) -> Sequence[bytes]:
     """Return the names of the queues that the leases' keys stand in."""
     names: set[bytes] = set()
     for lease in leases:
-        ending = b"/%x" % lease.ID
+        ending = b"/%x" % lease.id
         names.update(key.removesuffix(ending) for key in lease.keys if key.endswith(ending))
     return sorted(names)
 
 
 async def _read_queue(calls: ClusterCalls, name: bytes) -> dict[str, Any] | None:
-    """Return who holds a lock and who waits, in the order of their coming."""
-    answer = await calls.call(method.KV_RANGE, range_request(name + b"/", prefix=True))
+    """Return who holds a lock and who waits, in the order of their coming; None if the user may not read all."""
+    try:
+        answer = await calls.call(method.KV_RANGE, range_request(name + b"/", prefix=True))
+    except EtcdError as error:
+        if error.text != PermissionDenied.text:
+            raise
+        return None
     places = [pair for pair in answer.kvs if is_place(name + b"/", pair)]
     if not places:
         return None

@@ -1,6 +1,6 @@
 """The requests that the page can send: POST /dashboard/api/<name>, with a JSON object, answered by one.
 
-`docs/operate/dashboard.md` lists them for programs. `CHANGES` are refused where the page is read-only.
+`docs/reference/dashboard-api.md` lists them for programs. `CHANGES` are refused where the page is read-only.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ READS: Final[Mapping[str, Answering]] = {
     "search": folders.search_keys,
     "key": keys.read_key,
     "history": keys.read_history,
+    "last-revision": keys.find_last_revision,
     "count": keys.count_keys,
     "leases": leases.list_leases,
     "access": access.list_access,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
-from typing import Any, Final
+from typing import Any
 
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
@@ -21,20 +21,22 @@ from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
-# The page shows the beginning of a changed value; the whole one is read when it is opened.
-SHOWN_BYTES_MAX: Final = 4 * 1024
-
 
 async def watch_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
     """Yield the changes below `prefix`, from `revision` on (0: from now on), as lines of JSON.
 
     The first line has the revision at which the watch began, so that the page can continue there after an interruption.
+    If `revision` is compacted, the line before the error has the `oldest` revision that can be watched.
     """
     create = watch_request(fields.data("prefix"), prefix=True, start_revision=fields.number("revision"))
     request = rpc.WatchRequest(create_request=create)
     async with aclosing(calls.stream(method.WATCH_PATH, request)) as messages:
         async for message in messages:
             response = rpc.WatchResponse.FromString(message)
+            if response.compact_revision:
+                yield json_line(
+                    {"revision": response.header.revision, "changes": [], "oldest": response.compact_revision}
+                )
             if response.canceled:
                 raise _find_error(cancel_text(response))
             changes = [_describe_event(event) for event in response.events]
@@ -50,8 +52,7 @@ def _find_error(reason: str) -> EtcdError:
 def _describe_event(event: kv_pb2.Event) -> dict[str, Any]:
     pair = event.kv
     kind = "deleted" if event.type == kv_pb2.Event.DELETE else "created" if pair.version == 1 else "changed"
-    value = encode(pair.value[:SHOWN_BYTES_MAX])
-    return {"kind": kind, "key": encode(pair.key), "revision": pair.mod_revision, "value": value}
+    return {"kind": kind, "key": encode(pair.key), "revision": pair.mod_revision, "value": encode(pair.value)}
 
 
 async def export_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:

@@ -101,7 +101,7 @@ def test_errors_have_their_status(monkeypatch: pytest.MonkeyPatch, error: EtcdEr
 
 def test_a_request_reaches_the_cluster(tmp_path: Path) -> None:
     async def scenario(calls: MemberCalls) -> None:
-        assert fields_of(await answer(post("count"), calls)) == {"count": 2}
+        assert fields_of(await answer(post("count"), calls)) == {"count": 2, "revision": 3}
         assert (await answer(post("count", b'{"prefix": 1}'), calls)).status == 400
 
     with_member(tmp_path, scenario, b"a", b"b")

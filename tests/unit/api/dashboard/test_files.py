@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import re
+from graphlib import TopologicalSorter
 
 from etcdkit.api.dashboard.files import FOLDER, read_file
 
@@ -22,6 +23,14 @@ def test_text_never_becomes_html_and_nothing_comes_from_elsewhere() -> None:
         assert not re.findall(
             r'(?:src|href)="(?:https?:)?//|url\(|@import|^import .* from "(?!\.)', text, re.MULTILINE
         ), path
+
+
+def test_no_modules_import_each_other():
+    imports = {
+        path.resolve(): [(path.parent / name).resolve() for name in re.findall(r'from "(\..*)";', path.read_text())]
+        for path in FOLDER.rglob("*.js")
+    }
+    assert set(TopologicalSorter(imports).static_order()) == set(imports)
 
 
 def test_the_page_is_small() -> None:

@@ -57,16 +57,47 @@ def test_history_ends_where_the_key_was_created_or_compacted(tmp_path: Path) -> 
 
 def test_counting_deleting_and_importing(tmp_path: Path) -> None:
     async def scenario(calls: MemberCalls) -> None:
-        assert await keys.count_keys(calls, fields(prefix=b"/a/")) == {"count": 2}
+        assert await keys.count_keys(calls, fields(prefix=b"/a/")) == {"count": 2, "revision": 4}
         pairs = [{"key": "L2EvMQ==", "value": "bmV3"}, {"key": "L2EvMw==", "value": "bmV3"}]
         assert await keys.import_keys(calls, fields(pairs=pairs)) == {"written": 1}
         assert b64decode((await keys.read_key(calls, fields(key=b"/a/1")))["pair"]["value"]) == b"/a/1"
         assert await keys.import_keys(calls, fields(pairs=pairs, overwrite=True)) == {"written": 2}
         assert b64decode((await keys.read_key(calls, fields(key=b"/a/1")))["pair"]["value"]) == b"new"
         assert await keys.delete_keys(calls, fields(prefix=b"/a/")) == {"deleted": 3}
-        assert await keys.count_keys(calls, fields(prefix=b"")) == {"count": 1}
+        assert (await keys.count_keys(calls, fields(prefix=b"")))["count"] == 1
 
     with_member(tmp_path, scenario, b"/a/1", b"/a/2", b"/b")
+
+
+def test_only_counted_keys_are_deleted(tmp_path):
+    async def scenario(calls):
+        counted = await keys.count_keys(calls, fields(prefix=b"/a/"))
+        confirmed = fields(prefix=b"/a/", revision=counted["revision"])
+        await calls.call(method.KV_PUT, rpc.PutRequest(key=b"/a/new"))
+        assert await keys.delete_keys(calls, confirmed) == {"deleted": 0}
+        await calls.call(method.KV_DELETE_RANGE, rpc.DeleteRangeRequest(key=b"/a/new"))
+        for key in (b"/a/1", b"/b"):
+            await calls.call(method.KV_PUT, rpc.PutRequest(key=key))
+        assert await keys.delete_keys(calls, confirmed) == {"deleted": 2}
+
+    with_member(tmp_path, scenario, b"/a/1", b"/a/2")
+
+
+def test_a_deleted_key_is_found_in_steps_unless_it_is_compacted(tmp_path, monkeypatch):
+    monkeypatch.setattr(keys, "SEARCHED_REVISIONS_MAX", 3)
+    monkeypatch.setattr(keys, "SEARCHED_AT_ONCE", 2)
+
+    async def scenario(calls):
+        await calls.call(method.KV_DELETE_RANGE, rpc.DeleteRangeRequest(key=b"k"))
+        for _ in range(3):
+            await calls.call(method.KV_PUT, rpc.PutRequest(key=b"other"))
+        assert await keys.find_last_revision(calls, fields(key=b"k", revision=6)) == {"found": 0, "next": 3}
+        assert await keys.find_last_revision(calls, fields(key=b"k", revision=3)) == {"found": 2, "next": 0}
+        assert await keys.find_last_revision(calls, fields(key=b"never", revision=2)) == {"found": 0, "next": 0}
+        await calls.call(method.KV_COMPACT, rpc.CompactionRequest(revision=5))
+        assert await keys.find_last_revision(calls, fields(key=b"k", revision=6)) == {"found": 0, "next": 0}
+
+    with_member(tmp_path, scenario, b"k")
 
 
 @pytest.mark.parametrize("overwrite", [False, True])

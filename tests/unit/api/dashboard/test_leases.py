@@ -4,6 +4,7 @@ from base64 import b64decode
 from pathlib import Path
 
 from etcdkit.api.dashboard import leases
+from etcdkit.api.dashboard.access import Rights
 from etcdkit.api.dashboard.leases import list_leases, revoke_lease
 from etcdkit.api.dashboard.member_calls import MemberCalls
 from etcdkit.client.rpc import method
@@ -22,7 +23,7 @@ def test_who_holds_a_lock_and_who_waits(tmp_path: Path) -> None:
         await calls.call(method.KV_PUT, rpc.PutRequest(key=b"service", lease=ids[0]))
 
         answer = await list_leases(calls, fields())
-        assert [(lease["id"], lease["key_count"]) for lease in answer["leases"]] == [("9", 2), ("8", 1)]
+        assert [(lease["id"], lease["key_count"]) for lease in answer["leases"]] == [("8", 1), ("9", 2)]
         (lock,) = answer["locks"]
         assert b64decode(lock["name"]) == b"lock"
         assert [b64decode(place["value"]) for place in lock["places"]] == [b"first", b"second"]
@@ -48,5 +49,28 @@ def test_locks_are_searched_beyond_the_leases_that_are_shown(tmp_path, monkeypat
         monkeypatch.setattr(leases, "LEASES_SEARCHED_MAX", 4)
         answer = await list_leases(calls, fields())
         assert (answer["searched"], answer["count"]) == (4, 5)
+
+    with_member(tmp_path, scenario)
+
+
+def test_the_pages_of_a_reader_have_each_lease_of_her_keys(tmp_path, monkeypatch):
+    async def find_rights(calls, name):
+        return Rights(read=[(b"a", b"b"), (b"a1", b"a3"), (b"c", b"\0")], write=[(b"c", b"\0")])
+
+    monkeypatch.setattr(leases, "find_rights", find_rights)
+    monkeypatch.setattr(leases, "LEASES_MAX", 1)
+    monkeypatch.setattr(leases, "KEY_PAGES_MAX", 1)
+
+    async def scenario(calls):
+        for lease, key in enumerate((b"a1", b"a2", b"a3", b"a4", b"b", b"c"), 1):
+            await calls.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=600, ID=lease))
+            await calls.call(method.KV_PUT, rpc.PutRequest(key=key, lease=lease))
+        seen, following = [], {"start": 0}
+        while following:
+            answer = await list_leases(calls, fields(name="alice", **following))
+            seen += [(lease["id"], lease["may_end"]) for lease in answer["leases"]]
+            following = answer["next"]
+            assert not answer["is_complete"]
+        assert seen == [("1", False), ("2", False), ("3", False), ("4", False), ("6", True)]
 
     with_member(tmp_path, scenario)

@@ -20,7 +20,7 @@ export function confirm({ title, body = [], label, tone = "", action, input = nu
     node.addEventListener("cancel", (event) => {
       if (no.disabled || form.querySelector("textarea")?.value) event.preventDefault();
     });
-    node.addEventListener("close", () => end(false));
+    node.addEventListener("close", () => node.open || node.matches(".suspended") || end(false));
     form.addEventListener("submit", async (event) => {
       event.preventDefault();
       yes.disabled = no.disabled = true;
@@ -29,10 +29,11 @@ export function confirm({ title, body = [], label, tone = "", action, input = nu
         await action();
         end(true);
       } catch (reason) {
-        error.textContent = reason.message;
+        error.textContent = reason.status === 401 ? "Your login had ended. Please try again." : reason.message;
         error.hidden = false;
         yes.disabled = no.disabled = false;
-        if (!node.open) notice(reason.message, "bad"); // Browsers let a second Escape close any dialog.
+        // Browsers let a second Escape close any dialog.
+        if (!node.isConnected) notice(reason.message, "bad");
       }
     });
     document.body.append(node);
@@ -41,10 +42,26 @@ export function confirm({ title, body = [], label, tone = "", action, input = nu
   });
 }
 
+// Takes the open dialogs away for a login. The returned function brings them back, or else cancels them.
+export function suspendDialogs() {
+  const nodes = [...document.querySelectorAll("dialog[open]")];
+  for (const node of nodes) {
+    node.classList.add("suspended");
+    node.close();
+  }
+  return (isBack) => {
+    for (const node of nodes.filter((each) => each.isConnected)) {
+      node.classList.remove("suspended");
+      node.showModal();
+      if (!isBack) node.close();
+    }
+  };
+}
+
 export function notice(text, tone = "good") {
   const node = el("p", { class: `notice ${tone}` }, text);
   document.getElementById("notices").append(node);
-  setTimeout(() => node.remove(), tone === "bad" ? 12000 : 5000);
+  setTimeout(() => node.remove(), tone === "good" ? 5000 : 12000);
 }
 
 // Runs an action whose failure needs no more than a notice.

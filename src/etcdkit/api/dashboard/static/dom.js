@@ -62,6 +62,11 @@ export function button(label, action, properties = {}) {
   return node;
 }
 
+// A button that looks like a link, for a name from the store.
+export function link(label, action) {
+  return el("button", { type: "button", class: "link mono", on: { click: action } }, label);
+}
+
 // A table with a heading for each column. `body` is its tbody.
 export function dataTable(heads, body, look = "cards") {
   const cells = heads.map((head) => el("th", { scope: "col" }, head));

@@ -3,9 +3,9 @@
 
 import { session } from "./api.js";
 import { el } from "./dom.js";
-import { showKey } from "./text.js";
+import { keyAddress, showKey } from "./text.js";
 
-// By key: { pair: the version that the edit began with, text, user }.
+// By key: { pair: the version that the edit began with, start: { form, text } of value-input.js, user }.
 const drafts = new Map();
 
 export function findDraft(key) {
@@ -16,9 +16,9 @@ export function countDrafts() {
   return drafts.size;
 }
 
-export function keepDraft(pair, text) {
+export function keepDraft(pair, start) {
   const isNew = !drafts.has(pair.key);
-  drafts.set(pair.key, { pair, text, user: session.user });
+  drafts.set(pair.key, { pair, start, user: session.user });
   if (isNew) list();
 }
 
@@ -33,7 +33,7 @@ export function dropDraftsOfOthers() {
 
 function list() {
   const links = [...drafts.keys()].map((key) =>
-    el("a", { class: "mono", href: `#/keys/key/${encodeURIComponent(key)}` }, showKey(key)),
+    el("a", { class: "mono", href: `#/${keyAddress(key)}` }, showKey(key)),
   );
   const box = document.getElementById("drafts");
   box.replaceChildren(el("strong", {}, "Not saved"), ...links);

@@ -1,4 +1,4 @@
-// Reads a file of “Export”, also after an editor or a shell has saved it: one JSON object on each line.
+// Reads a file of “Export”, also after an editor has saved it as UTF-8: one JSON object on each line.
 //
 //   {"key":"L2E=","value":"MQ==", ...}
 //
@@ -10,9 +10,9 @@ const BEGIN = "export_begin";
 const END = "export_end";
 
 // Returns [{ key, value, line }], each key once. Throws at the first line that is wrong, and names it.
-export function readExport(bytes) {
+export function readExport(bytes, name) {
   const pairs = new Map();
-  const lines = new TextDecoder(findEncoding(bytes)).decode(bytes).split(/\r\n|\r|\n/);
+  const lines = decode(bytes, name).split(/\r\n|\r|\n/);
   let [lastLine, unended] = [0, 0];
   lines.forEach((text, at) => {
     // This also removes the byte order marks of files that were joined.
@@ -37,10 +37,14 @@ export function readExport(bytes) {
   return [...pairs.values()];
 }
 
-// Windows PowerShell writes UTF-16. A file begins with ASCII, so a zero byte shows it where the mark is missing.
-function findEncoding([first, second]) {
-  if ((first === 0xfe && second === 0xff) || first === 0) return "utf-16be";
-  return (first === 0xff && second === 0xfe) || second === 0 ? "utf-16le" : "utf-8";
+function decode(bytes, name) {
+  try {
+    // UTF-16 without a byte order mark is valid UTF-8, but JSON has no zero byte.
+    if (!bytes.includes(0)) return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+  }
+  throw new Error(`The file ${name} is not in UTF-8. Save it as UTF-8.`);
 }
 
 function readLine(text, line) {

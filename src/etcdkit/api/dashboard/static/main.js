@@ -4,7 +4,7 @@
 
 import { observeAge, outdated, startPulse, stopPulse } from "./age.js";
 import { loadSession, logOut, session } from "./api.js";
-import { confirm } from "./dialog.js";
+import { confirm, suspendDialogs } from "./dialog.js";
 import { el, icon } from "./dom.js";
 import { countDrafts, dropDraftsOfOthers } from "./drafts.js";
 import { markOutdated } from "./outdated.js";
@@ -36,31 +36,33 @@ const VIEWS = {
 const RIGHTS_WAIT = 2000;
 
 const page = document.getElementById("page");
-let leave = () => {};
-let turn = 0;
+let leave = null;
 let isLoggingIn = false;
 let isStarting = true; // the first view comes once the rights are known, and would replace what was typed meanwhile
 
 function go(address, { quietly = false } = {}) {
   if (quietly) history.replaceState(null, "", `#/${address}`);
+  else if (location.hash === `#/${address}`) route();
   else location.hash = `#/${address}`;
 }
 
-async function open(show) {
-  leave();
-  leave = () => {};
+// `show` may return a function that ends its view.
+function open(show) {
+  leave?.();
+  leave = null;
   page.replaceChildren();
-  turn += 1;
-  const mine = turn;
-  const end = (await show()) ?? (() => {});
-  if (mine === turn) leave = end;
-  else end();
+  try {
+    leave = show();
+  } catch (error) {
+    if (!(error instanceof URIError)) throw error;
+    page.replaceChildren(el("p", { class: "card error broken" }, error.message));
+  }
 }
 
 function route() {
   if (isLoggingIn || isStarting) return;
   const [name, ...argument] = location.hash.slice(2).split("/");
-  const view = name in VIEWS ? name : "cluster";
+  const view = Object.hasOwn(VIEWS, name) ? name : "cluster";
   const [title, module] = VIEWS[view];
   document.title = `${title} · etcd`;
   page.className = view;
@@ -77,10 +79,12 @@ function askForLogin() {
   stopPulse();
   document.body.classList.add("is-logging-in");
   page.className = "";
+  const [user, resumeDialogs] = [session.user, suspendDialogs()];
   open(() =>
     login.show(page, () => {
       isLoggingIn = false;
       document.body.classList.remove("is-logging-in");
+      resumeDialogs(session.user === user);
       start();
     }),
   );

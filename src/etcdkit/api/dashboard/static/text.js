@@ -59,14 +59,28 @@ export function readKey(text) {
   return toBase64(Uint8Array.from(bytes));
 }
 
+// Returns the key in a part of the page's address. Throws a URIError if that is broken.
+export function readAddress(part = "") {
+  try {
+    return btoa(atob(decodeURIComponent(part)));
+  } catch {
+    throw new URIError("This address is broken. Perhaps a part of it was lost when it was copied.");
+  }
+}
+
+export function keyAddress(key) {
+  return `keys/key/${encodeURIComponent(key)}`;
+}
+
+export function toHex(bytes) {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+}
+
 export function hexDump(bytes, most = 64 * 1024) {
   const lines = [];
   for (let at = 0; at < Math.min(bytes.length, most); at += 16) {
     const row = Array.from(bytes.subarray(at, at + 16));
-    const hex = row
-      .map((byte) => byte.toString(16).padStart(2, "0"))
-      .join(" ")
-      .padEnd(47);
+    const hex = toHex(row).padEnd(47);
     const plain = row.map((byte) => (byte > 31 && byte < 127 ? String.fromCharCode(byte) : ".")).join("");
     lines.push(`${at.toString(16).padStart(6, "0")}  ${hex}  ${plain}`);
   }

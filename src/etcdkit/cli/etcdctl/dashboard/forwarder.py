@@ -7,6 +7,7 @@ given endpoints stop answering, the client for the cluster moves to another memb
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
 from http import HTTPStatus
@@ -19,8 +20,9 @@ from etcdkit.admin.doctor.split_brain import describe_split, read_logs
 from etcdkit.admin.http import NoResponse
 from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, fetch_page
 from etcdkit.api.dashboard.calls import ANSWER_SECONDS_DEFAULT
+from etcdkit.api.dashboard.fields import INT64_MAX
 from etcdkit.api.dashboard.member_route import MemberAddress, MemberRoute
-from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.base.errors import UNAVAILABLE, EtcdError, FutureRev
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
@@ -36,6 +38,13 @@ if TYPE_CHECKING:
 LOOK_SECONDS_MAX: Final = 2.0
 # A call that takes longer is a reason to look whether its member still answers.
 DOUBT_SECONDS: Final = 1.0
+# Upstream checks a watch's permission only at its start. So it is checked again for changes that come so much later.
+PERMISSION_SECONDS: Final = 1.0
+
+
+def _timeout_of(target: Method[Answer]) -> float | None:
+    """These calls take as long as the data are large."""
+    return None if target.path in (method.MAINTENANCE_DEFRAGMENT.path, method.KV_COMPACT.path) else USE_DEFAULT
 
 
 class Forwarder:
@@ -62,7 +71,7 @@ class Forwarder:
             return await self._route(at).call(target, request)
         doubt = asyncio.get_running_loop().call_later(DOUBT_SECONDS, self._in_doubt.set)
         try:
-            answer = await self._cluster.call(target, request)
+            answer = await self._cluster.call(target, request, _timeout_of(target))
         except EtcdError as error:  # The page shows only the text.
             if error.code == UNAVAILABLE:
                 self._in_doubt.set()
@@ -79,9 +88,22 @@ class Forwarder:
 
     async def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes, None]:
         client = self._cluster if at is None else self._client((await self._route(at).locate()).url)
+        checked_at = time.monotonic()
         async with aclosing(client.read_stream(path, request)) as messages:
             async for message in messages:
+                if isinstance(request, rpc.WatchRequest) and time.monotonic() > checked_at + PERMISSION_SECONDS:
+                    await self._check_permission(request.create_request)
+                    checked_at = time.monotonic()
                 yield message
+
+    async def _check_permission(self, watch: rpc.WatchCreateRequest) -> None:
+        """Raise if the user may not read the watched keys. A read at a future revision touches no key."""
+        request = rpc.RangeRequest(key=watch.key, range_end=watch.range_end, revision=INT64_MAX, serializable=True)
+        try:
+            await self.call(method.KV_RANGE, request)
+        except EtcdError as error:
+            if error.text != FutureRev.text:
+                raise
 
     async def read_metrics(self, member: rpc.Member) -> str:
         context = self._session.ssl_context()
@@ -161,9 +183,7 @@ class Forwarder:
         return self._clients[endpoint]
 
     async def _send(self, address: MemberAddress, target: Method[Answer], request: Message) -> Answer:
-        # It takes as long as the member's data are large.
-        timeout = None if target is method.MAINTENANCE_DEFRAGMENT else USE_DEFAULT
-        return await self._client(address.url).call(target, request, timeout)
+        return await self._client(address.url).call(target, request, _timeout_of(target))
 
     async def _identify(self, endpoint: str) -> None:
         """Note which member answers at a given endpoint, if any does."""

@@ -8,7 +8,6 @@ import { observe, overview, refresh } from "../state.js";
 import { plural, showNumber, showSize } from "../text.js";
 import { v2Banner } from "../v2.js";
 
-const KEPT_REVISIONS = 1000;
 const ALARM_STEPS = {
   NOSPACE: "Delete the keys that you do not need. Compact the history. Defragment each member. Clear the alarm.",
   CORRUPT: "Run `etcdctl doctor`, to see whose data differ. Replace that member. Clear the alarm.",
@@ -18,6 +17,7 @@ export function show(page) {
   const content = el("div", {}, el("p", { class: "soft" }, "Asking all members …"));
   page.append(el("h1", {}, "Maintenance"), content);
   const v2 = v2Banner("An upstream member's snapshot omits them. On such a member, use", "ETCDCTL_API=2 etcdctl backup");
+  const from = el("select", {});
   let shown = "";
   return observe((state, error) => {
     if (error) {
@@ -39,7 +39,7 @@ export function show(page) {
     );
     if (now === shown) return;
     shown = now;
-    content.replaceChildren(alarms(state), backup(state, v2), space(state), members(state));
+    content.replaceChildren(alarms(state), backup(state, v2, from), space(state), members(state));
   });
 }
 
@@ -72,13 +72,11 @@ function alarms(state) {
   );
 }
 
-function backup(state, v2) {
-  const running = state.members.filter((member) => !member.error);
-  const from = el(
-    "select",
-    {},
-    running.map((member) => el("option", { value: member.id }, `${member.name} (${showSize(member.size)})`)),
-  );
+function backup(state, v2, from) {
+  const chosen = from.value;
+  const option = ({ id, name, size }) =>
+    el("option", { value: id, selected: id === chosen }, `${name} (${showSize(size)})`);
+  from.replaceChildren(...state.members.filter((member) => !member.error).map(option));
   const save = button("Download snapshot", () =>
     trying(async () => {
       const file = `etcd-${new Date().toISOString().slice(0, 16).replace(/[:T]/g, "-")}.db`;
@@ -132,22 +130,27 @@ function space(state) {
   );
 }
 
-function compact() {
-  const { revision } = overview();
-  const kept = el("input", {
-    type: "number",
-    min: 0,
-    max: revision,
-    value: Math.min(KEPT_REVISIONS, revision - 1),
-    required: true,
-  });
+async function compact() {
+  // The last overview may be older than the deletions whose space is to be freed.
+  const { revision } = (await trying(() => ask("overview"))) ?? {};
+  if (revision === undefined) return;
+  const kept = el("input", { type: "number", min: 0, max: revision, value: 0, required: true });
+  async function run() {
+    const oldest = revision - Number(kept.value);
+    const advice = Number(kept.value) ? " Keep fewer revisions." : " Defragment the members to free space.";
+    const nothing = new Error(`Nothing was removed: there is no history before revision ${showNumber(oldest)}.${advice}`);
+    if (oldest <= 1) throw nothing;
+    await ask("compact", { revision: oldest }).catch((error) => {
+      throw error.message.includes("compacted") ? nothing : error;
+    });
+  }
   return act({
     title: "Compact the history?",
     body: `The newest value of each key stays. Older versions can no longer be read, and a program that watches from an older revision must read its keys again. The newest revision is ${showNumber(revision)}.`,
-    input: field("Keep the last revisions", kept),
+    input: field("Earlier revisions to keep", kept, "0 frees the most space."),
     label: "Compact",
-    run: () => ask("compact", { revision: Math.max(1, revision - Number(kept.value)) }),
-    done: "The history is compacted.",
+    run,
+    done: "The history is compacted. Defragment each member, to make its file smaller.",
   });
 }
 

@@ -24,7 +24,7 @@ export function importKeys(changed) {
       const options = { overwrite: overwrite.checked };
       const checked = [];
       try {
-        const pairs = readExport(new Uint8Array(await file.files[0].arrayBuffer()));
+        const pairs = readExport(new Uint8Array(await file.files[0].arrayBuffer()), file.files[0].name);
         for (const part of divide(pairs)) checked.push(...(await check(part, options)));
       } catch (error) {
         throw new Error(`${error.message} Nothing was written.`);

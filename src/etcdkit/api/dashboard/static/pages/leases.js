@@ -1,16 +1,26 @@
-// Leases with the time that they have left, and locks: who holds them and who waits.
+// Leases with the time that they have left, and locks: who holds them and who waits. Or one lease, with its keys.
+//
+//   #/leases   #/leases/<ID>
 
-import { ask } from "../api.js";
+import { poll, readAgain, sparingly } from "../age.js";
+import { ask, session } from "../api.js";
 import { confirm, notice } from "../dialog.js";
-import { button, dataTable, el } from "../dom.js";
-import { may } from "../rights.js";
-import { asText, plural, showKey, showSeconds, toBytes } from "../text.js";
+import { button, dataTable, el, link } from "../dom.js";
+import { asText, keyAddress, plural, readKey, showKey, showNumber, showSeconds, toBytes } from "../text.js";
+import { timeLeft } from "./time-left.js";
 
-const PAUSE = 5000;
+const KEYS_IN_ROW = 3;
+const KEYS_IN_DIALOG = 10;
+const TYPING_PAUSE = 200;
 
-export function show(page, argument, go) {
-  const locks = el("div", { class: "locks" }, el("p", { class: "soft" }, "Reading …"));
-  const leases = el("div", {});
+const note = (text) => el("p", { class: "empty-line" }, text);
+const keyLink = (key, go) => link(showKey(key), () => go(keyAddress(key)));
+
+export function show(page, [lease], go) {
+  if (lease) return showLease(page, lease, go);
+  const locks = el("div", { class: "locks" });
+  const search = el("input", { type: "search", spellcheck: "false", placeholder: "ID or key" });
+  const leases = el("div", {}, note("Reading …"));
   page.append(
     el("h1", {}, "Locks"),
     el(
@@ -20,37 +30,77 @@ export function show(page, argument, go) {
     ),
     locks,
     el("h2", {}, "Leases"),
+    el("p", { class: "soft for-others" }, "You see the leases of the keys that your roles may read."),
+    el("div", { class: "tools wide" }, el("label", {}, "Find", search)),
     leases,
   );
-  let timer = 0;
-  let countdown = 0;
-  async function load() {
-    clearTimeout(timer);
-    try {
-      const answer = await ask("leases");
-      locks.replaceChildren(...answer.locks.map((lock) => lockCard(lock, go)), lockNote(answer));
-      leases.replaceChildren(leaseTable(answer, { load, go }));
-    } catch (error) {
-      locks.replaceChildren(el("p", { class: "error" }, error.message));
-      leases.replaceChildren();
-      if (error.status === 401) return;
-    }
-    timer = setTimeout(load, PAUSE);
+  function draw(answer, start) {
+    locks.replaceChildren(...answer.locks.map((lock) => lockCard(lock, go)), lockNote(answer));
+    const range = `${showNumber(Math.min(start + 1, answer.end))} to ${showNumber(answer.end)}`;
+    const part = answer.is_complete ? "" : ", in this part of your keys";
+    const where = `${search.value ? "Searched leases" : "Leases"} ${range} of ${showNumber(answer.count)}${part}.`;
+    const nothing = answer.count || !answer.is_complete ? "No lease was found here." : "There are no leases.";
+    return [answer.leases.length ? leaseTable(answer.leases, go) : note(nothing), where];
   }
-  countdown = setInterval(() => {
-    for (const node of leases.querySelectorAll("[data-end]"))
-      node.textContent = showSeconds((node.dataset.end - Date.now()) / 1000);
-  }, 1000);
-  load();
-  return () => {
-    clearTimeout(timer);
-    clearInterval(countdown);
-  };
+  const restart = inPages(leases, () => ({ text: readKey(search.value) }), draw, locks);
+  let pause = 0;
+  search.addEventListener("input", () => {
+    clearTimeout(pause);
+    pause = setTimeout(restart, TYPING_PAUSE);
+  });
 }
 
-function lockNote({ locks, count, searched }) {
-  const note = (text) => el("p", { class: "empty-line" }, text);
-  if (searched < count) return note(`Only the keys of ${searched} of ${plural(count, "lease")} were searched for locks.`);
+// Keeps one page up to date in `box`. `draw` returns its content, and which part that is. A refusal empties `beside`.
+// Returns a function that goes to the first page.
+function inPages(box, fields, draw, beside = null) {
+  let pages = [{ start: 0 }];
+  const turn = (to) => {
+    pages = to;
+    return again();
+  };
+  const again = poll(box, {
+    read: (signal) => ask("leases", { ...fields(), ...pages.at(-1), name: session.user }, signal),
+    draw: (answer) => {
+      const [content, where] = draw(answer, pages.at(-1).start);
+      const pager = el(
+        "div",
+        { class: "actions pager", hidden: pages.length === 1 && !answer.next },
+        el("span", { class: "soft" }, where),
+        pages.length > 1 && button("Previous page", () => turn(pages.slice(0, -1))),
+        answer.next && button("Next page", () => turn([...pages, answer.next])),
+      );
+      box.replaceChildren(pager, content);
+    },
+    fail: (error) => {
+      box.replaceChildren(el("p", { class: "error" }, error.message));
+      beside?.replaceChildren();
+    },
+    pause: sparingly,
+  });
+  return () => turn(pages.slice(0, 1));
+}
+
+function showLease(page, id, go) {
+  if (!/^-?[0-9a-f]{1,16}$/.test(id)) throw new URIError("This address is broken: it names no lease.");
+  const box = el("div", {}, note("Reading …"));
+  page.append(el("h1", {}, `Lease ${id}`), box);
+  function draw({ leases: [lease] }, start) {
+    if (!lease) return [note("This lease has ended."), ""];
+    const facts = el("span", {}, `${plural(lease.key_count, "key")}. `, hiddenKeys(lease), " Time left: ", time(lease));
+    const rows = lease.keys.map((key) => el("tr", {}, el("td", {}, keyLink(key, go))));
+    const head = el("div", { class: "actions pager" }, facts, endButton(lease));
+    const end = start + lease.keys.length;
+    return [
+      el("div", {}, head, dataTable(["Key"], el("tbody", {}, rows))),
+      `Keys ${showNumber(Math.min(start + 1, end))} to ${showNumber(end)} of ${showNumber(lease.key_count)}.`,
+    ];
+  }
+  inPages(box, () => ({ lease: id }), draw);
+}
+
+function lockNote({ locks, count, searched, is_complete: isComplete }) {
+  if (searched < count || !isComplete)
+    return note(`Only ${plural(searched, "lease")} were searched for locks. Other pages may have more.`);
   return locks.length ? "" : note("Nobody holds a lock.");
 }
 
@@ -58,11 +108,7 @@ function lockCard({ name, limit, places }, go) {
   const who = ({ lease, value, key }) => {
     const text = !limit && asText(toBytes(value));
     const label = text ? text.slice(0, 80) : `lease ${lease}`;
-    return el(
-      "button",
-      { type: "button", class: "link mono", on: { click: () => go(`keys/key/${encodeURIComponent(key)}`) } },
-      label,
-    );
+    return link(label, () => go(keyAddress(key)));
   };
   const list = (some) => some.flatMap((place, at) => [at ? ", " : "", who(place)]);
   const waiting = places.slice(limit ?? 1);
@@ -76,74 +122,65 @@ function lockCard({ name, limit, places }, go) {
   );
 }
 
-function leaseTable({ leases, count }, { load, go }) {
-  if (!leases.length) return el("p", { class: "empty-line" }, "There are no leases.");
-  const rows = leases.map((lease) =>
-    el(
+function leaseTable(leases, go) {
+  const rows = leases.map((lease) => {
+    const open = () => go(`leases/${lease.id}`);
+    const more = lease.key_count - KEYS_IN_ROW;
+    return el(
       "tr",
       {},
-      el("td", { class: "mono", "data-head": "Lease" }, lease.id),
-      el(
-        "td",
-        { class: "number", "data-head": "Time left" },
-        el(
-          "span",
-          {},
-          el("span", { "data-end": Date.now() + lease.left * 1000 }, showSeconds(lease.left)),
-          el("small", {}, ` of ${showSeconds(lease.granted)}`),
-        ),
-      ),
+      el("td", { "data-head": "Lease" }, link(lease.id, open)),
+      el("td", { class: "number", "data-head": "Time left" }, time(lease)),
       el(
         "td",
         { "data-head": "Keys" },
-        lease.keys.length
-          ? lease.keys.slice(0, 3).map((key) =>
-              el(
-                "button",
-                {
-                  type: "button",
-                  class: "link mono",
-                  on: { click: () => go(`keys/key/${encodeURIComponent(key)}`) },
-                },
-                showKey(key),
-              ),
-            )
-          : el("span", { class: "soft" }, lease.has_hidden_keys ? "not for your roles" : "none"),
-        lease.key_count > 3 && el("small", {}, `and ${lease.key_count - 3} more`),
+        lease.keys.slice(0, KEYS_IN_ROW).map((key) => keyLink(key, go)),
+        more > 0 && link(`and ${showNumber(more)} more`, open),
+        hiddenKeys(lease) || (!lease.key_count && el("span", { class: "soft" }, "none")),
       ),
-      el(
-        "td",
-        { class: "end change", "data-head": "" },
-        !lease.has_hidden_keys &&
-          lease.keys.every((key) => may("write", key)) &&
-          button("End …", () => revoke(lease, load), { class: "small" }),
-      ),
-    ),
-  );
-  return el(
-    "div",
-    {},
-    dataTable(["Lease", "Time left", "Keys", ""], el("tbody", {}, rows)),
-    count > leases.length &&
-      el("p", { class: "soft" }, `${plural(count, "lease")} in all; ${leases.length} are shown.`),
-  );
+      el("td", { class: "end change", "data-head": "" }, endButton(lease)),
+    );
+  });
+  return dataTable(["Lease", "Time left", "Keys", ""], el("tbody", {}, rows));
 }
 
-function revoke(lease, load) {
-  return confirm({
+function time(lease) {
+  return el("span", {}, timeLeft(lease.left), el("small", {}, ` of ${showSeconds(lease.granted)}`));
+}
+
+function hiddenKeys(lease) {
+  return lease.has_hidden_keys && el("span", { class: "soft" }, "It also has keys that you may not read.");
+}
+
+function endButton(lease) {
+  return lease.may_end && button("End …", () => revoke(lease), { class: "small change" });
+}
+
+// If the lease has more keys than were confirmed, this asks again, with a `warning`.
+async function revoke(lease, warning = "") {
+  const more = lease.key_count - Math.min(lease.keys.length, KEYS_IN_DIALOG);
+  const names = lease.keys.slice(0, KEYS_IN_DIALOG).map((key) => el("li", {}, el("code", {}, showKey(key))));
+  let grown = null;
+  await confirm({
     title: "End this lease?",
-    body: el(
-      "p",
-      {},
-      lease.key_count ? `${plural(lease.key_count, "key")} will be deleted with it. ` : "It has no keys. ",
-      "A program that holds a lock by it loses the lock.",
-    ),
+    body: [
+      warning && el("p", { class: "banner warn" }, warning),
+      el(
+        "p",
+        {},
+        "A program that holds a lock by it loses the lock. ",
+        lease.key_count ? `${plural(lease.key_count, "key")} will be deleted with it:` : "It has no keys.",
+      ),
+      el("ul", { class: "steps" }, names, more > 0 && el("li", {}, `and ${showNumber(more)} more`)),
+    ],
     label: "End lease",
     tone: "danger",
     action: async () => {
-      await ask("revoke", { lease: lease.id });
+      const [now] = (await ask("leases", { lease: lease.id, name: session.user })).leases;
+      if (now?.key_count > lease.key_count) return void (grown = now);
+      if (now) await ask("revoke", { lease: lease.id }).finally(readAgain);
       notice("The lease has ended.");
-      load();
     },
   });
+  if (grown) await revoke(grown, "The lease has not ended: it has got more keys meanwhile.");
 }

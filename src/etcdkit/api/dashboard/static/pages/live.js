@@ -1,126 +1,157 @@
-// Changes below a prefix, as they come.
+// Changes below a prefix, as they come; or one page of earlier ones, without the first changes of its first revision.
+//
+//   #/live/<prefix>   #/live/<prefix>/<revision>/<changes to skip>
 
-import { follow } from "../api.js";
-import { button, dataTable, el } from "../dom.js";
-import { valueText } from "../kubernetes.js";
+import { observeAge } from "../age.js";
+import { session } from "../api.js";
+import { CHANGES_MAX, ChangeLog } from "../change-log.js";
+import { button, dataTable, el, link } from "../dom.js";
 import { mayAllBelow, readablePrefix } from "../rights.js";
-import { plural, readKey, showKey, toBytes } from "../text.js";
+import { keyAddress, plural, readAddress, readKey, showKey, showNumber, showTime } from "../text.js";
+import { watch } from "../watch.js";
 
-const ROWS_MAX = 500;
-const REOPEN = 1000;
+const PREVIEW_MAX = 300;
+const DRAW_PAUSE = 100;
 
-export function show(page, [path], go) {
-  const prefix = el("input", {
-    class: "mono",
-    spellcheck: "false",
-    placeholder: "all keys",
-    value: showKey(path ? decodeURIComponent(path) : readablePrefix()),
-  });
-  const filter = el("input", { type: "search", spellcheck: "false", placeholder: "any text" });
-  const status = el("p", { class: "soft status" }, "Connecting …");
-  const rows = el("tbody", {});
-  const waiting = [];
-  let isPaused = false;
+// The place of watch.js that was followed last. It outlives the view and a new login, so its rows stay.
+let last = null;
+
+function findPlace(path, from) {
+  const own = last?.user === session.user ? last : null;
+  const prefix = path === undefined ? (own?.prefix ?? readablePrefix()) : readAddress(path);
+  const place = { user: session.user, prefix, log: new ChangeLog(), revision: from, lostAt: 0, isPast: from > 0 };
+  place.log.setFilter(own?.log.filter ?? "");
+  if (!from) last = own?.prefix === prefix ? own : place;
+  return from ? place : last;
+}
+
+export function show(page, [path, from, skipped], go) {
+  const place = findPlace(path, readNumber(from));
+  const { log } = place;
+  const address = (...rest) => ["live", encodeURIComponent(place.prefix), ...rest].join("/");
+  if (!place.isPast) go(address(), { quietly: true });
+  const prefix = el("input", { class: "mono", spellcheck: "false", placeholder: "all keys" });
+  prefix.value = showKey(place.prefix);
+  const filter = el("input", { type: "search", spellcheck: "false", placeholder: "any text", value: log.filter });
   const pause = el("button", { type: "button", "aria-pressed": "false" }, "Pause");
+  const status = el("p", { class: "soft status" });
+  const rows = el("tbody", {});
+  const clear = () => {
+    last = null;
+    go(address());
+  };
   page.append(
-    el("h1", {}, "Live changes"),
+    el("h1", {}, place.isPast ? `Changes from revision ${showNumber(place.revision)} on` : "Live changes"),
     el(
       "div",
       { class: "tools wide" },
       el("label", {}, "Keys that begin with", prefix),
       el("label", {}, "and contain", filter),
-      pause,
-      button("Clear", () => rows.replaceChildren()),
+      place.isPast ? button("Back to live changes", () => go(address())) : [pause, button("Clear", clear)],
     ),
     status,
-    dataTable(["Time", "Change", "Key", "Value"], rows, "changes cards"),
+    dataTable([place.isPast ? "Revision" : "Time", "Change", "Key", "Value"], rows, "changes cards"),
   );
 
-  const matches = (row) => !filter.value || row.textContent.toLowerCase().includes(filter.value.toLowerCase());
-  function add(change) {
-    const row = changeRow(change, go);
-    row.hidden = !matches(row);
-    rows.prepend(row);
-    if (rows.children.length > ROWS_MAX) rows.lastChild.remove();
+  // `paused` is the log as it was at the pause.
+  let [paused, trouble, timer] = [null, "Connecting …", 0];
+  function draw(isAsked = false) {
+    const news = paused && `Paused. ${plural(log.seen - paused.seen, "new change")}.`;
+    status.textContent = trouble || news || "Waiting for changes. The newest is at the top.";
+    if (!paused || isAsked) drawRows(rows, paused ?? log, { address, go, isPast: place.isPast });
   }
-  function tell() {
-    status.textContent = isPaused
-      ? `Paused. ${plural(waiting.length, "new change")}.`
-      : "Waiting for changes. The newest is at the top.";
+  function tell(text) {
+    trouble = text;
+    timer ||= setTimeout(() => {
+      timer = 0;
+      draw();
+    }, DRAW_PAUSE);
   }
   pause.addEventListener("click", () => {
-    isPaused = !isPaused;
-    pause.textContent = isPaused ? "Continue" : "Pause";
-    pause.setAttribute("aria-pressed", String(isPaused));
-    if (!isPaused) waiting.splice(0).forEach(add);
-    tell();
+    draw();
+    paused = paused ? null : { entries: [...log.entries], dropped: log.dropped, seen: log.seen };
+    pause.textContent = paused ? "Continue" : "Pause";
+    pause.setAttribute("aria-pressed", String(Boolean(paused)));
+    draw();
   });
   filter.addEventListener("input", () => {
-    for (const row of rows.children) row.hidden = !matches(row);
+    log.setFilter(filter.value, paused?.entries);
+    draw(true);
   });
+  const changePrefix = () => go(`live/${encodeURIComponent(readKey(prefix.value))}`);
+  prefix.addEventListener("change", changePrefix);
 
   let watching = new AbortController();
-  async function watch() {
+  const take = place.isPast ? onePage(place, readNumber(skipped), () => watching.abort()) : (change) => log.add(change);
+  function start() {
     watching.abort();
-    const mine = (watching = new AbortController());
-    if (!mayAllBelow("read", readKey(prefix.value))) {
-      status.textContent = "Type a prefix below which your roles may read all keys.";
-      return;
-    }
-    let revision = 0;
-    while (!mine.signal.aborted) {
-      try {
-        await follow(
-          "watch",
-          { prefix: readKey(prefix.value), revision },
-          (answer) => {
-            // While a watch catches up, the revision of its answers is ahead of their changes.
-            if (answer.changes.length) revision = answer.changes.at(-1).revision + 1;
-            else revision ||= answer.revision + 1;
-            for (const change of answer.changes) {
-              change.time = new Date();
-              if (isPaused) waiting.push(change);
-              else add(change);
-            }
-            if (waiting.length > ROWS_MAX) waiting.shift();
-            tell();
-          },
-          mine.signal,
-        );
-        status.textContent = "Interrupted. Connecting again …";
-      } catch (error) {
-        if (mine.signal.aborted) return;
-        status.textContent = error.message;
-        if (error.status === 401 || error.status === 403) return;
-        status.textContent += " Trying again …";
-        // What happened during a long interruption can no longer be read.
-        if (/compacted/.test(error.message)) revision = 0;
-      }
-      await new Promise((resolve) => setTimeout(resolve, REOPEN));
-    }
+    watching = new AbortController();
+    const told = (text) => tell(text || (place.isPast ? "The newest is at the top." : ""));
+    if (mayAllBelow("read", place.prefix)) watch(place, { take, tell: told, signal: watching.signal });
+    else trouble = "Type a prefix below which your roles may read all keys.";
   }
-  prefix.addEventListener("change", () => {
-    rows.replaceChildren();
-    watch();
-  });
-  watch();
-  return () => watching.abort();
+  start();
+  draw();
+  // The watch may be on a member that still hangs, while another one answers.
+  const endObserving = observeAge((age) => age || watching.signal.aborted || start());
+  return () => {
+    watching.abort();
+    endObserving();
+    prefix.removeEventListener("change", changePrefix); // Chromium reports a change when it removes the field.
+    if (place.revision) place.lostAt ||= Date.now();
+  };
 }
 
-function changeRow({ kind, key, value, revision, time }, go) {
-  const text = valueText(toBytes(value));
-  const link = el("button", { type: "button", class: "link mono" }, showKey(key));
-  link.addEventListener("click", () => go(`keys/key/${encodeURIComponent(key)}`));
+function readNumber(part = "0") {
+  if (!/^\d{1,15}$/.test(part)) throw new URIError("This address is broken: it has no revision where one is expected.");
+  return Number(part);
+}
+
+// Returns a function that takes changes until a page is full, and then calls `end`.
+function onePage({ log, revision: first }, skipped, end) {
+  let [revision, passed, shown] = [first, 0, 0];
+  return (change) => {
+    if (change.revision !== revision) [revision, passed] = [change.revision, 0];
+    if (shown === CHANGES_MAX || log.dropped?.mayMatch) {
+      log.addGap("Later changes are on the next page.", `${revision}/${passed}`);
+      return end();
+    }
+    passed += 1;
+    if (revision !== first || passed > skipped) shown += log.add(change);
+  };
+}
+
+// Rows that stay are not touched, so that a selection or a click survives new changes.
+function drawRows(body, { entries, dropped }, context) {
+  const wanted = entries.filter((entry) => entry.matches).reverse();
+  const rows = wanted.map((entry) => (entry.row ??= entry.kind ? changeRow(entry, context) : gapRow(entry, context)));
+  if (dropped?.mayMatch) {
+    const [from, to] = [dropped.from, dropped.to].map(showNumber);
+    const text = `Left out: ${plural(dropped.count, "earlier change")}, from revision ${from} to ${to}.`;
+    rows.push(gapRow({ text, from: dropped.from }, context));
+  }
+  const kept = new Set(rows);
+  for (const row of [...body.children]) if (!kept.has(row)) row.remove();
+  let next = body.firstChild;
+  for (const row of rows) {
+    if (row === next) next = next.nextSibling;
+    else body.insertBefore(row, next);
+  }
+}
+
+function gapRow({ text, from, time }, { address, go }) {
+  const offer = Boolean(from) && button("Show them", () => go(address(from)), { class: "small" });
+  return el("tr", { class: "gap" }, el("td", { colspan: 4 }, time && `${showTime(time)} · `, text, offer));
+}
+
+function changeRow({ kind, key, text, revision, time }, { go, isPast }) {
+  const preview = text.length > PREVIEW_MAX ? `${text.slice(0, PREVIEW_MAX).replace(/\p{Cs}$/u, "")} …` : text;
   return el(
     "tr",
     {},
-    el("td", { class: "soft", title: `revision ${revision}`, "data-head": "Time" }, time.toLocaleTimeString("en-GB")),
-    el("td", { "data-head": "Change" }, el("span", { class: `tag ${kind}` }, kind)),
-    el("td", { "data-head": "Key" }, link),
-    el(
-      "td",
-      { class: "mono preview", "data-head": "Value" },
-      kind === "deleted" ? "" : (text ?? "(binary)").slice(0, 300),
-    ),
+    el("td", { class: "soft", title: `revision ${revision}` }, isPast ? showNumber(revision) : showTime(time)),
+    el("td", {}, el("span", { class: `tag ${kind}` }, kind)),
+    el("td", {}, link(showKey(key), () => go(keyAddress(key)))),
+    el("td", { class: "mono preview" }, preview),
   );
 }

@@ -23,7 +23,7 @@ export function show(page, done) {
     "form",
     { class: "card login" },
     el("h1", {}, "Log in"),
-    el("p", { class: "soft" }, "With a user of etcd. The login ends with this tab."),
+    el("p", { class: "soft" }, "With a user of etcd. The login ends when you reload or close this tab."),
     field("User", name),
     field("Password", password),
     error,

@@ -1,8 +1,8 @@
 // What fills the store: the largest folders and keys below a prefix.
 
 import { follow, session } from "../api.js";
-import { dataTable, el } from "../dom.js";
-import { plural, readKey, showKey, showNumber, showSize } from "../text.js";
+import { dataTable, el, link } from "../dom.js";
+import { keyAddress, plural, readAddress, readKey, showKey, showNumber, showSize } from "../text.js";
 
 // Measuring reads all values. So the view starts it only for an address with a prefix: #/usage/<base64>/<depth>.
 export function show(page, [path, levels], go) {
@@ -10,7 +10,7 @@ export function show(page, [path, levels], go) {
     class: "mono",
     spellcheck: "false",
     placeholder: "all keys",
-    value: path ? showKey(decodeURIComponent(path)) : "",
+    value: showKey(readAddress(path)),
   });
   const depth = el("select", {}, ...["1", "2", "3", "4"].map((each) => el("option", { selected: each === levels }, each)));
   const status = el("p", { class: "soft status" }, "Measuring reads each value once.");
@@ -43,7 +43,7 @@ export function show(page, [path, levels], go) {
     } catch (error) {
       if (!signal.aborted) status.textContent = error.message;
     }
-    const open = (row) => go(row.is_key ? `keys/key/${encodeURIComponent(row.name)}` : address(row.name));
+    const open = (row) => go(row.is_key ? keyAddress(row.name) : address(row.name));
     if (report?.rows.length) result.replaceChildren(table(report, open));
   }
   form.addEventListener("submit", (event) => {
@@ -80,12 +80,10 @@ function table({ rows, rest, total }, open) {
       el("td", { "data-head": "Share" }, meter),
     );
   };
-  const link = (row) =>
-    el("button", { type: "button", class: "link mono", on: { click: () => open(row) } }, showKey(row.name));
   const body = el(
     "tbody",
     {},
-    rows.map((row) => line(link(row), row)),
+    rows.map((row) => line(link(showKey(row.name), () => open(row)), row)),
     rest.rows > 0 && line(el("span", { class: "soft" }, `${showNumber(rest.rows)} smaller`), rest),
   );
   return dataTable(["Folder or key", "Keys", "Size", "Share"], body, "figures cards");

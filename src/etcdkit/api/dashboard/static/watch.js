@@ -1,0 +1,59 @@
+// Follows the changes below a prefix across interruptions, and notes each gap.
+//
+// `place` is { prefix, log: a ChangeLog, revision: the next one to read, or 0 for now, lostAt: since when it is cut off,
+// isPast: whether the user has asked for old changes }.
+
+import { ask, follow } from "./api.js";
+import { showNumber, showTime } from "./text.js";
+
+const REOPEN = 1000;
+// After a longer interruption, the user decides whether the missed changes are read.
+const CATCH_UP_MAX = 10000;
+
+// Calls `take` with each change, and `tell` with "" or with what is wrong. Ends with `signal`, or with a refusal.
+export async function watch(place, { take, tell, signal }) {
+  let isCompacted = false;
+  function receive(answer) {
+    if (signal.aborted) return;
+    isCompacted = Boolean(answer.oldest);
+    if (answer.oldest) skipTo(place, answer.oldest, "have been compacted, so changes may be missing here");
+    // While a watch catches up, the revision of its answers is ahead of their changes.
+    else if (answer.changes.length) place.revision = answer.changes.at(-1).revision + 1;
+    else place.revision ||= answer.revision + 1;
+    if (place.lostAt)
+      place.log.addGap(`Interrupted since ${showTime(place.lostAt)}. The changes of that time have later times.`);
+    place.lostAt = 0;
+    for (const change of answer.changes) if (!signal.aborted) take(change);
+    tell("");
+  }
+  while (!signal.aborted) {
+    try {
+      if (place.revision && !place.isPast) await checkDistance(place, signal);
+      await follow("watch", { prefix: place.prefix, revision: place.revision }, receive, signal);
+      tell("Interrupted. Connecting again …");
+    } catch (error) {
+      if (signal.aborted || error.status === 401) return;
+      if (error.status === 403) {
+        if (place.revision) place.log.addGap("No more changes are shown: your roles do not allow it.");
+        return tell(error.message);
+      }
+      tell(`${error.message} Trying again …`);
+    }
+    if (place.revision && !isCompacted) place.lostAt ||= Date.now();
+    await new Promise((resolve) => setTimeout(resolve, REOPEN));
+  }
+}
+
+async function checkDistance(place, signal) {
+  const next = (await ask("key", { key: place.prefix || "AA==" }, signal)).revision + 1;
+  if (next - place.revision > CATCH_UP_MAX) skipTo(place, next, "were not read", place.revision);
+  else if (next < place.revision) {
+    place.log.addGap(`The store went back to revision ${showNumber(next - 1)}: it was restored or replaced.`);
+    place.revision = next;
+  }
+}
+
+function skipTo(place, revision, reason, from = 0) {
+  place.log.addGap(`Revisions ${showNumber(place.revision)} to ${showNumber(revision - 1)} ${reason}.`, from);
+  place.revision = revision;
+}
