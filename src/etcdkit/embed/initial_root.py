@@ -52,7 +52,7 @@ def load_password(config: Config, log: logging.Logger) -> bytes | StartError:
     path = config.initial_root_password_file
     try:
         password = read_password(path)
-        _check_password(password)
+        _check_password(password, path)
     except (OSError, ValueError) as error:
         reason = f"cannot use {path}: {getattr(error, 'strerror', None) or error}"
         fault = StartError(f"{FLAG}: {error if isinstance(error, NotUtf8Error) else reason}")
@@ -60,21 +60,23 @@ def load_password(config: Config, log: logging.Logger) -> bytes | StartError:
             raise fault from None
         log_warn(log, str(fault))
         return fault
-    text = password.decode(errors="surrogateescape")
+    text = password.decode()
     if text != text.strip() or not text.isprintable():
-        log_warn(
-            log, f"{FLAG}: the password begins or ends with a space, or is not printable UTF-8; it is used as it is"
-        )
+        log_warn(log, f"{FLAG}: the password begins or ends with a space, or is not printable; it is used as it is")
     return password
 
 
-def _check_password(password: bytes) -> None:
+def _check_password(password: bytes, path: str) -> None:
     if not password:
         raise ValueError("its first line is empty")
     if len(password) > PASSWORD_BYTES_MAX:
         raise ValueError(f"the password is longer than {PASSWORD_BYTES_MAX} bytes")
     if b"\r" in password:
         raise ValueError("the password has a carriage return")
+    try:
+        password.decode()
+    except UnicodeDecodeError:  # Nobody could type it. A joining member only repeats a password, so it keeps any bytes.
+        raise NotUtf8Error(path) from None
 
 
 class InitialRoot:

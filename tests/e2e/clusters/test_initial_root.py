@@ -286,6 +286,7 @@ def test_a_restored_cluster_is_not_changed(tmp_path, has_flag, commands, stays_o
         ("é".encode() * 37, "longer than 72 bytes"),
         (None, "No such file"),
         ("слон".encode("utf-16"), "save it as UTF-8"),
+        ("zoë".encode("cp1252"), "save it as UTF-8"),
     ],
 )
 def test_a_bad_password_stops_a_new_member_before_it_writes(tmp_path, content, fault):
