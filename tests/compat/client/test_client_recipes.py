@@ -361,8 +361,8 @@ def test_doubtful_calls_are_refused(other):
         bool(other.txn().then(put("a", "1")))
     with pytest.raises(TypeError, match="no lease is endless"):
         other.grant_lease(None)
-    with pytest.warns(UserWarning, match="shortest TTL"), other.lease(None) as lease:
-        assert lease.ttl > 0
+    with pytest.raises(TypeError, match="no lease is endless"):
+        other.lease(None)
 
 
 @in_loop
