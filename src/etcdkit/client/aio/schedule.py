@@ -13,7 +13,7 @@ from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS
-from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag
+from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.watch import Output
@@ -82,11 +82,17 @@ class AsyncSchedule:
     async def _end(self) -> None:
         running, self._running = self._running, None
         try:
-            if running is not None:
-                await running.stop(self._close_watch)
+            await self._stop(running)
+        except INTERRUPTS:
+            await self._stop(running)
+            raise
         finally:
             self._in_block.release()
             OPEN.pop(id(self), None)
+
+    async def _stop(self, running: AsyncBackground | None) -> None:
+        if running is not None:
+            await running.stop(self._close_watch)
 
     def _abandon(self) -> None:
         """Add no more jobs. This needs no event loop and no member."""

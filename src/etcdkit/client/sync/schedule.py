@@ -22,7 +22,7 @@ from etcdkit.client.rpc.request import compare, put_request, range_request, txn_
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lease import RETRY_SECONDS
-from etcdkit.client.sync.runtime import Background, Flag
+from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.writes import IDEMPOTENT_TXN
@@ -83,11 +83,17 @@ class Schedule:
     def _end(self) -> None:
         running, self._running = self._running, None
         try:
-            if running is not None:
-                running.stop(self._close_watch)
+            self._stop(running)
+        except INTERRUPTS:
+            self._stop(running)
+            raise
         finally:
             self._in_block.release()
             OPEN.pop(id(self), None)
+
+    def _stop(self, running: Background | None) -> None:
+        if running is not None:
+            running.stop(self._close_watch)
 
     def _abandon(self) -> None:
         """Add no more jobs. This needs no event loop and no member."""
