@@ -1,13 +1,17 @@
 """A member without peers takes no Raft message, until it gets one."""
 
+import shutil
 from contextlib import closing
 from http.client import HTTPConnection
+
+import pytest
 
 from etcdkit import Client
 from etcdkit.pb import raft_internal_pb2, rpc_pb2
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_PROP
 from tests.support.harness import free_port, start_etcd
+from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
@@ -37,3 +41,22 @@ def test_only_a_member_with_peers_takes_a_proposal(tmp_path):
 
         wait_until(lambda: client.get("with a peer") is not None)
         assert client.get("alone") is None
+
+
+@pytest.mark.slow
+def test_the_first_member_of_a_grown_cluster_stops_after_a_lost_disk(tmp_path):
+    etcd = ours_binary("etcd")
+    with start_etcd_cluster(tmp_path, 1, binaries=[etcd]) as cluster:
+        [first], own_list = cluster.members, cluster.list_peers()
+        cluster.ctl("put", "kept", "1")
+        second = cluster.add_member(binary=etcd)
+        cluster.add_member(binary=etcd)
+        first.kill()
+        shutil.rmtree(first.data_dir)
+        cluster.ctl_when_settled("put", "later", "2")
+
+        first.restart(flags=[f"--initial-cluster={own_list}", "--initial-cluster-state=new"], wait=False)
+
+        assert first.running.process.wait(PATIENCE_SECONDS) == 1
+        assert first.count("leads a cluster with the same ID")
+        assert cluster.ctl("get", "kept", "--print-value-only", at=second).strip() == "1"

@@ -160,6 +160,11 @@ class RaftLoop:
     def pending_snapshot_index(self) -> int:
         return self._raft.pending_snapshot_index
 
+    @property
+    def leads_with_all_applied(self) -> bool:
+        """Whether this member leads, and has applied all entries of earlier terms."""
+        return self._raft.is_leader and self._raft.applied_term == self._raft.term
+
     def report_unreachable(self, member_id: int) -> None:
         """A message to a peer was dropped."""
         self.guard(lambda: self._raft.report_unreachable(member_id))

@@ -11,10 +11,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Sequence
+from typing import Final
 
+from etcdkit.base.ids import format_id
+from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_warn
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Message
-from etcdkit.raft.constants import MSG_PROP, MSG_SNAP
+from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT, MSG_PROP, MSG_SNAP
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.membership.failover import Failover
 from etcdkit.server.membership.newer_members import NewerMembers
@@ -22,6 +25,12 @@ from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.server.membership.removals import Removals
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.transport.peer import PeerNetwork, Receiver
+
+OTHER_LEADER_TEXT: Final = (
+    "this member has no peers, but %s leads a cluster with the same ID, and calls it as a member: its data directory "
+    "was lost or replaced. Move the directory aside. At the other members, run `etcdctl member remove` and "
+    "`etcdctl member add`, and start this one with the settings that they print"
+)
 
 
 class Peers:
@@ -83,8 +92,8 @@ class Peers:
 
     def receive(self, message: Message) -> None:
         if self._is_from_stranger(message):
-            return
-        if message.type == MSG_SNAP:
+            self._stop_for_other_leader(message)
+        elif message.type == MSG_SNAP:
             # Raft may get a snapshot only through `receive_snapshot`, with its database file.
             log_warn(self._log, "dropped a snapshot message that came without a database")
         elif message.type == MSG_PROP:
@@ -100,6 +109,14 @@ class Peers:
         if self._known or self._membership.find_member(self._member_id) is None:
             return False
         return not self._membership.is_removed(message.from_)
+
+    def _stop_for_other_leader(self, message: Message) -> None:
+        """A cluster that has grown from one member calls that member, also after it has begun again without data.
+
+        Both would serve under one cluster ID. While this member replays its log, the caller may be a later member.
+        """
+        if message.type in (MSG_HEARTBEAT, MSG_APP) and self._raft_loop.leads_with_all_applied:
+            self._raft_loop.fail(StorageError(OTHER_LEADER_TEXT % format_id(message.from_)))
 
     def is_removed(self, member_id: int) -> bool:
         """Whether a member was removed, and may be told so. A member that has failed tells nothing."""

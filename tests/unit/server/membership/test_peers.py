@@ -8,7 +8,7 @@ from pathlib import Path
 
 from etcdkit.base.invariant import MemberRemoved
 from etcdkit.pb.raft_values import Message, Snapshot
-from etcdkit.raft.constants import MSG_APP, MSG_SNAP
+from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT, MSG_PRE_VOTE, MSG_SNAP
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change, remove_change, update_change
 from tests.support.event_loop import run, until
@@ -99,11 +99,31 @@ def test_a_snapshot_message_without_a_database_is_dropped(tmp_path: Path) -> Non
     run(scenario())
 
 
+def test_another_leader_stops_a_member_without_peers_but_not_during_its_replay(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with open_member(tmp_path) as member:
+            own_id = member.member_id
+            heartbeat = Message(MSG_HEARTBEAT, own_id, THIRD.id, LEADER_TERM)
+            member.peers.receive(heartbeat)
+            await member.elect()
+            # After --force-new-cluster, a member that this one has never known may still campaign.
+            member.peers.receive(Message(MSG_PRE_VOTE, own_id, THIRD.id, LEADER_TERM))
+            await change(member, add_change(SECOND), remove_change(SECOND.id))
+            assert not member.raft_loop.has_failed and member.raft.term < LEADER_TERM
+
+            member.peers.receive(heartbeat)
+
+            assert "f3 leads a cluster with the same ID" in str(member.fatal.result())
+
+    run(scenario())
+
+
 def test_an_old_snapshot_changes_nothing(tmp_path: Path) -> None:
     """Raft ignores it, because the member has later entries."""
 
     async def scenario() -> None:
         async with open_leading(tmp_path) as member:
+            await change(member, add_change(SECOND))
             await member.put(3)
             old = Snapshot(b"", 1, 1, member.raft.conf_state)
             message = Message(MSG_SNAP, member.member_id, 0xF9, LEADER_TERM, snapshot=old)

@@ -66,6 +66,14 @@ async def make_leader_snapshot(directory: Path, *, joiner: Member, is_native: bo
         )
 
 
+async def add_peer(member) -> None:
+    """A member without peers takes no message. The leader's snapshot lacks this one."""
+    learner = Member(id=0xFE, peer_urls=("http://127.0.0.1:1",), is_learner=True)
+    member.raft.propose_conf_change(add_change(learner))
+    member.raft_loop.schedule()
+    await until(lambda: member.membership.find_member(learner.id) is not None and member.raft_loop.is_quiet)
+
+
 def export(member: MemberOnDisk, path: Path, is_native: bool = False) -> Snapshot:
     """Write the member's database to `path`; return the snapshot message's content of the same moment."""
     taken: list[Snapshot] = []
@@ -141,9 +149,10 @@ async def open_follower(
     async with open_member(directory / "live", listener=listener, backend_batch_interval_seconds=3600) as member:
         follower.member = member
         await member.elect()
+        await add_peer(member)
         await member.put(puts)
         leader = await make_leader_snapshot(
-            directory / "leader", joiner=member.membership.get_members()[0], is_native=is_native
+            directory / "leader", joiner=member.membership.find_member(member.member_id), is_native=is_native
         )
         member.wal.on_step = member.snapshotter.on_step = follower.note
         yield follower, leader

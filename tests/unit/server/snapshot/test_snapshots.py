@@ -14,7 +14,13 @@ from etcdkit.state.request import proposal as kinds
 from tests.support.event_loop import run, until
 from tests.support.server.running_server import config_of, running_server
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.server.snapshot.leader_snapshot import LEADER_PUTS, LEADER_TERM, LeaderSnapshot, make_leader_snapshot
+from tests.unit.server.snapshot.leader_snapshot import (
+    LEADER_PUTS,
+    LEADER_TERM,
+    LeaderSnapshot,
+    add_peer,
+    make_leader_snapshot,
+)
 
 WATCH = b"/etcdserverpb.Watch/Watch"
 
@@ -22,6 +28,7 @@ WATCH = b"/etcdserverpb.Watch/Watch"
 async def receive_snapshot(server: Server, directory: Path) -> LeaderSnapshot:
     """Give the server a snapshot of a later leader, as the transport does."""
     leader = await make_leader_snapshot(directory, joiner=server.membership.get_members()[0])
+    await add_peer(server)
     path = shutil.copy(leader.path, server.recovered.snapshotter.db_file_path(leader.snapshot.index))
     message = Message(MSG_SNAP, server.member_id, leader.leader_id, LEADER_TERM, snapshot=leader.snapshot)
     assert await server.peers.receive_snapshot(message, str(path))
