@@ -46,4 +46,5 @@ def test_the_command_in_the_refusal_saves_the_data(tmp_path: Path) -> None:
     with StoreReader(data_dir / "member/snap/db") as old, BoltReader(f"{data_dir}.restored/member/snap/db") as new:
         records = [item for items in old.iterate(b"key") for item in items]
         assert len(records) == 40
-        assert [item for items in new.iterate(b"key") for item in items] == records
+        *restored, bump = [item for items in new.iterate(b"key") for item in items]
+        assert (restored, bump[1]) == (records, b"")
