@@ -71,6 +71,8 @@ def test_a_switch_for_tls_covers_an_endpoint_without_a_scheme(listener, command,
         ([*ETCDCTL, "--debug", "--user=root", "--password=s3cret", "get", "a"], {}, "ETCDCTL_PASSWORD=(hidden)"),
         ([*ETCDCTL, "--debug", "--auth-jwt-token=s3cret", "get", "a"], {}, "JWT_TOKEN=(hidden)"),
         ([*ETCDCTL2, "--debug", "user", "add", 'a:"s3cret'], {"API": "2"}, "(hidden)"),
+        ([*ETCDCTL, "endpoint", "health"], {}, "127.0.0.1"),
+        ([*ETCDCTL, "endpoint", "status"], {}, "127.0.0.1"),
         (CLIENT, {}, "127.0.0.1"),
     ],
 )

@@ -21,6 +21,7 @@ from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit
 from etcdkit.cli.common.flags import INT, ParsedFlags
 from etcdkit.cli.common.session import CommandSession
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
+from etcdkit.client.rpc.endpoint import Endpoint
 
 if TYPE_CHECKING:
     import ssl
@@ -90,7 +91,12 @@ class Session(CommandSession):
             self._discovered = self._discover()
         if not (self._discovered or self.flags.is_given("endpoints")):
             self._check_default_is_meant()
-        return self._discovered or self.flags.strings("endpoints")
+        return self._discovered or self.flag_endpoints
+
+    @property
+    def flag_endpoints(self) -> list[str]:
+        """Those of --endpoints. A login in a URL is not used, and no output may show it."""
+        return [Endpoint(text).text for text in self.flags.strings("endpoints")]
 
     def settle(self) -> None:
         """Store the values of the variables and of the context in the flags."""
@@ -426,7 +432,6 @@ class _Reporter:
 
     def __call__(self, attempts: int, error: EtcdError) -> None:
         from etcdkit.cli.common.zap import log_line
-        from etcdkit.client.rpc.endpoint import Endpoint
         from etcdkit.client.rpc.errors import rpc_text
 
         self._session.print_error(

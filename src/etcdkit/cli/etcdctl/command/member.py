@@ -74,7 +74,7 @@ def chosen_endpoints(session: Session) -> list[str]:
     session.settle()
     if not session.flags.boolean("cluster"):
         # As in etcdctl, --endpoints counts even with --discovery-srv. Without it etcdctl asks 127.0.0.1:2379 then.
-        return session.flags.strings("endpoints") if session.flags.is_given("endpoints") else session.endpoints
+        return session.flag_endpoints if session.flags.is_given("endpoints") else session.endpoints
     return [url for member in fetch_member_list(session).members for url in member.clientURLs]
 
 
