@@ -21,6 +21,7 @@ from etcdkit.embed.settings.feature_gates import stage_of
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.traffic import open_audit_log
+from etcdkit.embed.v2_guard import warn_of_hidden_v2
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.server.metrics.histogram import Histogram
 from etcdkit.server.metrics.readers import time_methods
@@ -58,6 +59,7 @@ class Services:
         self._config = config
         self._tls = tls
         self._loop = loop
+        self._serves_without_auth = False
         self._bridges: list[HttpBridge] = []
         self._refusing: list[GrpcServer] = []
         api = self._api = build_grpc_api(server, config, GuardedScheduler(loop, server.raft_loop))
@@ -206,6 +208,9 @@ class Services:
     def _on_status_change(self) -> None:
         self._api.interceptors.refresh()
         self._leader_since.note()
+        if self._serves_without_auth and self._server.auth.is_enabled:
+            self._serves_without_auth = False
+            warn_of_hidden_v2(self._server, self._config)
 
     def _refuse_all(self) -> None:
         """The member has failed: answer nothing more, because the state in memory may not be on disk."""
@@ -222,6 +227,7 @@ class Services:
     def admit_calls(self) -> None:
         """--initial-root-password-file has done its work."""
         self._api.interceptors.set_closed(is_closed=False)
+        self._serves_without_auth = not self._server.auth.is_enabled
 
     # -- shutdown; implements `drain.Drainable`
 

@@ -22,6 +22,16 @@ def find_upload_pool(member):
         return wait_until(lambda: in_use.search(ask_once(member, "GET", "/metrics")[1]))[1]
 
 
+def test_a_running_member_warns_when_authentication_closes_its_v2_keys(tmp_path):
+    with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
+        [member] = cluster.members
+        assert ask_once(member, "PUT", "/v2/keys/a?value=1")[0] == 201
+
+        cluster.enable_authentication("p")
+
+        wait_until(lambda: member.count(WARNING) == 1)
+
+
 def test_v2_needs_the_flag_or_its_own_authentication(tmp_path):
     with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], password="p") as cluster:
         member = cluster.members[0]
