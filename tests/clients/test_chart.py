@@ -244,6 +244,8 @@ def test_prometheus_gets_the_metrics_port_and_the_shipped_alerts():
         # Kubernetes would drop the unknown field, and admit all pods.
         ({"networkPolicy": {"clients": [{"podSelector": {"tier": "web"}}]}}, "tier"),
         ({"flags": {"--log-level": "warn"}}, "--log-level"),
+        ({"flags": {"client-cert-auth": True, "trusted-ca-file": "/ca.crt"}}, "needs tlsSecret"),
+        ({"flags": {"client-cert-auth": True}, "tlsSecret": "tls"}, "needs tlsSecret and flags.trusted-ca-file"),
         ({"flags": {"data-dir": "/tmp"}}, "flags.data-dir conflicts"),
         ({"flags": {"trust-peer-network": True}}, "flags.trust-peer-network conflicts"),
         ({"flags": {"force-new-cluster": True}}, "flags.force-new-cluster conflicts"),
@@ -343,7 +345,6 @@ def test_only_a_release_that_names_its_v2_setting_gets_the_initial_password():
         {"passwordSecret": "root"},
         {"tlsSecret": "tls"},
         {"tlsSecret": "tls", "flags": {"client-cert-auth": "false"}},
-        {"flags": {"client-cert-auth": True}},
         {"networkPolicy": {"clients": [CLIENT]}},
     ],
     ids=str,
@@ -357,7 +358,7 @@ def test_a_release_with_an_open_port_is_refused(values):
     ("values", "trust"),
     [
         ({"tlsSecret": "tls", "passwordSecret": "root"}, None),
-        ({"tlsSecret": "tls", "flags": {"client-cert-auth": True}}, None),
+        ({"tlsSecret": "tls", "flags": {"client-cert-auth": True, "trusted-ca-file": "/secrets/tls/ca.crt"}}, None),
         ({"networkPolicy": {"enabled": True}}, "true"),
         ({"open": True}, "true"),
     ],

@@ -13,7 +13,12 @@
   {{- end }}
 {{- end }}
 
-{{- $hasLogin := or .Values.passwordSecret (eq (get .Values.flags "client-cert-auth" | toString) "true") }}
+{{- $needsCertificate := eq (get .Values.flags "client-cert-auth" | toString) "true" }}
+{{- if and $needsCertificate (not (and .Values.tlsSecret (get .Values.flags "trusted-ca-file"))) }}
+  {{- fail "flags.client-cert-auth needs tlsSecret and flags.trusted-ca-file, such as /secrets/tls/ca.crt" }}
+{{- end }}
+
+{{- $hasLogin := or .Values.passwordSecret $needsCertificate }}
 {{- if not (or (and .Values.tlsSecret $hasLogin) .Values.networkPolicy.enabled .Values.open) }}
   {{- fail "any pod could read and write all keys. Set both tlsSecret and passwordSecret, or networkPolicy.enabled=true, or accept that with open=true; see \"Access\" in docs/deploy/helm.md" }}
 {{- end }}
