@@ -29,7 +29,7 @@ ALLOWED_METHODS: Final = b"POST, GET, OPTIONS, PUT, DELETE"
 ALLOWED_HEADERS: Final = b"accept, content-type, authorization"
 REBINDING_TEXT: Final = (
     "This member is not known under the host name %s, so it does not answer (DNS rebinding, CVE-2018-5702).\n"
-    "Use a name that --host-whitelist allows, add this one to it, or use TLS."
+    "Use TLS, or set --host-whitelist to all names and addresses that clients and probes use; * allows any."
 )
 FOREIGN_ORIGIN_TEXT: Final = "Web pages of the origin %s may not send requests here. To allow them, add it to --cors."
 NO_PAGES_TEXT: Final = "Web pages may not send requests to this port."

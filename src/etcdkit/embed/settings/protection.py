@@ -76,7 +76,7 @@ def _check_peer_port(config: Config) -> None:
             raise StartError(
                 f"--{flag} does not protect the peer port {url}, where anyone can read and change all data; "
                 "require certificates there (https, --peer-client-cert-auth and --peer-trusted-ca-file), "
-                "or set --trust-peer-network if only members can reach it"
+                "or, if only members can reach it, set --trust-peer-network (in a configuration file: as a key there)"
             )
 
 

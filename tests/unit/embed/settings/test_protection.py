@@ -80,7 +80,7 @@ def test_a_demand_for_certificates_that_has_no_effect_is_refused(refusal, tmp_pa
     ],
 )
 def test_an_open_peer_port_is_refused_until_its_network_is_trusted(refusal, protection, peer_flags):
-    assert "or set --trust-peer-network" in refusal(f"{protection} {peer_flags}")
+    assert "set --trust-peer-network" in refusal(f"{protection} {peer_flags}")
     assert not refusal(f"{protection} {peer_flags} --trust-peer-network")
     assert not refusal(f"{protection} {peer_flags}", ETCD_TRUST_PEER_NETWORK="true")
 
