@@ -1,6 +1,7 @@
 """Takes the pictures of the dashboard in docs/dashboard: `make screenshots`. The lines need two minutes.
 
 The pages look as in the reader's browser with the font Inter, if that is installed (Debian: fonts-inter).
+On a busy disk, the members are marked as slow: set TMPDIR to a folder in memory.
 """
 
 from __future__ import annotations
@@ -71,6 +72,10 @@ def take_all(browser: Browser, address: str) -> None:
     light.screenshot(FOLDER / "cluster.png")
     dark.screenshot(FOLDER / "cluster-dark.png")
     phone.screenshot(FOLDER / "cluster-phone.png")
+    # Before the other views, whose reads would be listed.
+    walk.go(light, "top")
+    light.wait_text("requests a second")
+    light.screenshot(FOLDER / "top.png")
     for page, name in ((light, "key"), (phone, "key-phone")):
         walk.open_key(page, walk.CONFIG)
         page.click("History")
@@ -86,9 +91,6 @@ def take_all(browser: Browser, address: str) -> None:
     walk.go(light, "usage//2")
     light.wait_text("Folder or key")
     light.screenshot(FOLDER / "usage.png")
-    walk.go(light, "top")
-    light.wait_text("requests a second")
-    light.screenshot(FOLDER / "top.png")
     walk.go(light, "access")
     light.wait_text("Who may do what?")
     light.run("document.querySelector('select').value = 'alice'")

@@ -117,8 +117,8 @@ def test_a_key_is_read_again(page, client):
     walk.put_many(client, [b"k", b"new neighbour"], b"fourth", lease=client.lease.grant(900).ID)
     page.wait_text("new neighbour")
     page.wait_text("ends in")
-    page.run("window.left = document.querySelector('[data-end]'); window.first = left.textContent")
-    page.wait("left.textContent !== first || !left.isConnected && (left = document.querySelector('[data-end]'), false)")
+    left = "document.querySelector('[data-end]').textContent"
+    page.wait(f"{left} !== {json.dumps(page.run(left))}")
 
 
 def test_any_bytes_can_be_created_and_edited(page, client, tmp_path):

@@ -13,8 +13,12 @@ function step(sentence) {
   const parts = sentence.trim().split("`");
   const commands = parts.filter((_, at) => at % 2);
   // The sentence has only the command's name.
-  const words = parts.map((part, at) => (at % 2 ? el("code", {}, part.split(/ (?![a-z])/)[0]) : part));
+  const words = parts.map((part, at) => (at % 2 ? el("code", {}, part.split(/ (?![a-z])/)[0]) : markFlags(part)));
   return el("li", {}, words, commands.map(command));
+}
+
+function markFlags(text) {
+  return text.split(/(--[a-z][\w-]*)/).map((part, at) => (at % 2 ? el("code", {}, part) : part));
 }
 
 export function command(text) {

@@ -21,7 +21,7 @@ export async function watch(place, { take, tell, signal }) {
     else if (answer.changes.length) place.revision = answer.changes.at(-1).revision + 1;
     else place.revision ||= answer.revision + 1;
     if (place.lostAt)
-      place.log.addGap(`Interrupted since ${showTime(place.lostAt)}. The changes of that time have later times.`);
+      place.log.addGap(`Interrupted since ${showTime(place.lostAt)}. Changes made meanwhile show their arrival time.`);
     place.lostAt = 0;
     for (const change of answer.changes) if (!signal.aborted) take(change);
     tell("");

@@ -51,7 +51,7 @@ export function exportKeys(prefix) {
 async function deleteAll(prefix, name, changed, warning = "") {
   const { count, revision } = (await trying(() => ask("count", { prefix }))) ?? {};
   if (count === undefined) return;
-  if (!count) return notice("No key begins with this, so nothing was deleted.", "warn");
+  if (!count) return notice("No key begins with this (any more).", "warn");
   const typed = el("input", { spellcheck: "false", class: "mono", autocomplete: "off" });
   let deleted = 0;
   const isDone = await confirm({
