@@ -39,21 +39,17 @@ import pytest
 from etcdkit import AsyncClient, Client, EtcdError, LeaseNotFound, Restored, put
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.throwaway.member import describe
+from tests.e2e.client.campaigns import IS_LONG, REST_SECONDS, find_executable, find_leader, surely
 from tests.support.client_halves import block, done
 from tests.support.hosts.load_balancers import running_balancer
-from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
-from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=4)
 
-IS_LONG: Final = "ETCDKIT_CLIENT_ROUNDS" in os.environ
 ROUNDS: Final = int(os.environ.get("ETCDKIT_CLIENT_ROUNDS", "3"))
 TTL: Final = 3
 SLOTS: Final = 2
-# Between two rounds of a worker: it bounds the load.
-REST_SECONDS: Final = 0.1
 KILL, PAUSE, CUT = range(3)
 # It includes an election, or a restart. The short campaign must also pass on a machine that is busy.
 GO_ON_SECONDS: Final = 15 if IS_LONG else 120
@@ -326,18 +322,6 @@ class Waiters:
             chief.release()
 
 
-def surely(call):
-    """A write may meet an election."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
-        try:
-            return call()
-        except EtcdError:
-            if time.monotonic() > deadline:
-                raise
-        time.sleep(REST_SECONDS)
-
-
 def restore(cluster, program, snapshot):
     """Replace the data of all members, without raising the revision."""
     etcdutl = ours_binary("etcdutl") if program == "ours" else Path(find_executable(program)).with_name("etcdutl")
@@ -354,13 +338,6 @@ def restore(cluster, program, snapshot):
         command = [etcdutl, "snapshot", "restore", snapshot, *(f"--{name}={text}" for name, text in flags.items())]
         subprocess.run(command, check=True, capture_output=True)
     cluster.start()
-
-
-def find_leader(cluster, client):
-    """As a client sees it; during an election, any member."""
-    leader = client.maintenance.status().leader_id
-    name = next((member.name for member in client.cluster.members() if member.id == leader), None)
-    return next((member for member in cluster.members if member.name == name), cluster.members[0])
 
 
 def choose_member(cluster, client, rng, *, spares_leader):
@@ -393,12 +370,6 @@ def start_workers(clients, cluster, shared, front):
     for endpoint in cluster.endpoints:
         for work in (clients.lock, clients.semaphore, clients.consume):
             clients.start(work, connect(AsyncClient, cluster, endpoint))
-
-
-def find_executable(program):
-    if program == "ours":
-        return ""
-    return str(reference_binary("etcd") if program == "real" else go_etcd(program) / "etcd")
 
 
 @contextmanager

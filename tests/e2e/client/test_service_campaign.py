@@ -25,7 +25,7 @@ import pytest
 
 from etcdkit import Client, EtcdError, put
 from etcdkit.testing import EtcdCluster
-from tests.e2e.client.test_client_campaign import IS_LONG, find_executable, find_leader, surely
+from tests.e2e.client.campaigns import IS_LONG, find_executable, find_leader, surely
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.slow(order=4)
