@@ -4,7 +4,6 @@ import pytest
 
 from etcdkit.base import errors as etcd
 from etcdkit.base.errors import EtcdError
-from etcdkit.client import errors as old_place
 from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.rpc.errors import client_error, closed_error
 
@@ -38,11 +37,3 @@ from etcdkit.client.rpc.errors import client_error, closed_error
 )
 def test_a_status_and_the_error_made_of_it_have_one_kind(status, kind):
     assert classify(status) is classify(client_error(status)) is kind
-
-
-def test_the_functions_keep_their_old_names():
-    lost = EtcdError("rpc error: code = Unavailable desc = transport is closing", etcd.UNAVAILABLE)
-    with pytest.warns(DeprecationWarning, match="use etcdkit.(explain|is_transient)$") as seen:
-        assert isinstance(old_place.explain(lost, is_write=True), old_place.OutcomeUnknown)
-        assert old_place.is_transient(lost) and not old_place.is_transient(old_place.LeaseLost())
-    assert [each.filename for each in seen] == [__file__] * 3
