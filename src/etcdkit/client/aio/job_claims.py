@@ -56,11 +56,12 @@ class AsyncWorkerLease(AsyncLease):
         return await super()._obtain()
 
     async def pass_on(self) -> None:
-        """End its block, and leave the lease to the next take."""
+        """End its block, and leave the lease to the next take. If this is interrupted, call it again."""
+        if self._renewing is not None:
+            await self._renewing.stop(self.lost.set, STOP_SECONDS)
         renewing, self._renewing = self._renewing, None
         if renewing is not None:
             self._in_block.release()
-            await renewing.stop(self.lost.set, STOP_SECONDS)
             if not renewing.home.is_forked:
                 self._backlog.spare_leases.append(SpareLease(self.id, self.ttl, self.lost.expires_at, self.chains))
 

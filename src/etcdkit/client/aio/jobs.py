@@ -143,6 +143,15 @@ class AsyncJob(AsyncHold):
         self._search = AsyncJobSearch(self._prefix, self._backlog)
         lost, self._lease = self.lost, AsyncWorkerLease(self._client, self._lease.ttl, self._backlog)
         self._lease.lost = lost
+        try:
+            await self._claim_next()
+        except INTERRUPTS:
+            await self._give_up()
+            raise
+        return self
+
+    async def _claim_next(self) -> None:
+        """Wait until it holds a job that has an attempt left."""
         deadline = deadline_after(self._timeout)
         wait = AsyncWait(self._client, self._timeout, text=NO_JOB_TEXT)
         while True:
@@ -152,13 +161,10 @@ class AsyncJob(AsyncHold):
                 await self._begin(seconds_until(deadline), wait.scope)
                 self._backlog.took_last = True
                 if self._attempt <= self._attempts_max:
-                    return self
+                    return
                 await self._set_aside_exhausted()
             except LeaseLost:
                 self._backlog.page_until = 0.0
-            except INTERRUPTS:
-                await self._give_up()
-                raise
             finally:
                 self._search.release()
             self._job, self._has_left, self._deletes_key = b"", False, False

@@ -144,6 +144,15 @@ class Job(Hold):
         self._search = JobSearch(self._prefix, self._backlog)
         lost, self._lease = self.lost, WorkerLease(self._client, self._lease.ttl, self._backlog)
         self._lease.lost = lost
+        try:
+            self._claim_next()
+        except INTERRUPTS:
+            self._give_up()
+            raise
+        return self
+
+    def _claim_next(self) -> None:
+        """Wait until it holds a job that has an attempt left."""
         deadline = deadline_after(self._timeout)
         wait = Wait(self._client, self._timeout, text=NO_JOB_TEXT)
         while True:
@@ -153,13 +162,10 @@ class Job(Hold):
                 self._begin(seconds_until(deadline), wait.scope)
                 self._backlog.took_last = True
                 if self._attempt <= self._attempts_max:
-                    return self
+                    return
                 self._set_aside_exhausted()
             except LeaseLost:
                 self._backlog.page_until = 0.0
-            except INTERRUPTS:
-                self._give_up()
-                raise
             finally:
                 self._search.release()
             self._job, self._has_left, self._deletes_key = b"", False, False

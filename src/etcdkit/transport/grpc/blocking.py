@@ -482,11 +482,11 @@ class BlockingChannel:
             if waits_for_server:
                 yield from _read_preface(sock, session)
             sock.setblocking(True)  # eventlet's TLS socket would stay non-blocking after `settimeout`
+            self._pid, self._sock, self._session = getpid(), sock, session
         except BaseException:
             session.connection_lost(None)
             sock.close()
             raise
-        self._pid, self._sock, self._session = getpid(), sock, session
 
 
 def _read_preface(sock: socket.socket, session: Http2Session) -> Steps:
