@@ -178,6 +178,28 @@ def test_ctrl_c_at_a_password_restores_the_echo(tmp_path):
         assert termios.tcgetattr(terminal)[3] & termios.ECHO
 
 
+def test_a_command_with_threads_asks_for_the_password_once(tmp_path):
+    keyboard, terminal = pty.openpty()
+    endpoints = f"--endpoints=unix://{tmp_path}/a,unix://{tmp_path}/b"
+    limits = ["--dial-timeout=10ms", "--command-timeout=10ms"]
+    command = [ours_binary("etcdctl"), endpoints, *limits, "--user=root", "endpoint", "health"]
+    files = {"stdin": terminal, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    with (
+        open(keyboard, "wb", 0) as keys,
+        open(terminal),
+        subprocess.Popen(command, env=clean_environment(), start_new_session=True, **files) as asking,
+    ):
+        try:
+            read_until(asking, b"Password: ")
+            keys.write(b"secret\n")
+            output, errors = asking.communicate(timeout=PATIENCE_SECONDS)
+        finally:
+            asking.kill()
+
+    assert b"Password" not in output
+    assert errors.count(b"is unhealthy") == 2
+
+
 def test_api_2(shell):
     def run(*words, **options):
         return shell.run(*PATIENT_V2, *words, ETCDCTL_API="2", **options)

@@ -107,6 +107,7 @@ def _check_all(session: Session, targets: Sequence[AskedUrl]) -> list[_Check]:
         return [_check(session, targets[0])]
     from concurrent.futures import ThreadPoolExecutor, as_completed
 
+    session.ask_secrets()  # Only the main thread can ask.
     with ThreadPoolExecutor(max_workers=max(len(targets), 1)) as pool:
         return [done.result() for done in as_completed([pool.submit(_check, session, each) for each in targets])]
 
