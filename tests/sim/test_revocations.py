@@ -108,3 +108,30 @@ def test_a_member_that_stops_acknowledges_nothing_early():
         assert revocation.outcome != OK and not follower.server.observer._requests
 
     assert find_fault(scenario) == ""
+
+
+def test_nothing_waits_at_a_restarted_follower_of_the_first_leader():
+    def scenario(run):
+        leader, follower, _ = run.wait_idle()
+        run.ask(leader, LeaseGrant(1, 60))
+        follower = run.restart(follower)
+        run.wait_idle()
+
+        assert follower.server.raft.term == 2
+        assert measure(run, follower, LeaseRevoke(1)) < QUICK_SECONDS
+
+    assert find_fault(scenario) == ""
+
+
+def test_a_restart_just_after_the_change_does_not_end_the_wait():
+    def scenario(run):
+        old, new, follower = replace_leader(run)
+        run.put(new)
+        follower = run.restart(follower)
+        run.wait(lambda: follower.server is not None and follower.server.raft.leader_id)
+
+        run.ask(follower, LeaseRevoke(1))
+
+        assert not renew_at(run, old)
+
+    assert find_fault(scenario) == ""

@@ -9,6 +9,9 @@ knows nothing of the revocations that its successor commits. That confirmation b
 So no keep-alive succeeds that is sent after the response to a revocation. Only the response waits: the keys are deleted
 at once. `lease not found` waits, too, since a retry gets it after an attempt that has revoked the lease.
 
+The first leader of a cluster has replaced nobody. In any later term, a member that starts waits, too: neither its files
+nor Raft's messages say how long ago the election was.
+
 Upstream responds at once.
 """
 
@@ -16,11 +19,15 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from typing import Final
 
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.members import ClusterMembership
+
+# Term 1 has no leader: a bootstrap or a restore writes its entries, and each election raises the term.
+FIRST_ELECTED_TERM: Final = 2
 
 
 class RevocationDelay:
@@ -68,7 +75,7 @@ class RevocationDelay:
 
     def _note_term(self, now: float) -> None:
         raft = self._raft
-        if raft.term != self._term:
+        if raft.term != self._term and raft.term > FIRST_ELECTED_TERM:
             self._old_leaders_end_at = now + self._election_timeout_seconds
             if raft.applied_term == raft.term:  # until then, the election may not be over
                 self._term = raft.term
