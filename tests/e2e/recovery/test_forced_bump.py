@@ -1,5 +1,8 @@
 """--force-new-cluster bumps the revision if it drops a voter that may have had later writes."""
 
+import shutil
+import subprocess
+
 import pytest
 
 from etcdkit.base.errors import Compacted
@@ -88,3 +91,24 @@ def test_the_history_stays_if_no_other_voter_has_started(tmp_path, other):
 
         assert len(read_keys(cluster, member, revision=2)) == 1
         assert not member.count(BUMPED)
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_a_copy_by_backup_is_bumped_if_its_source_had_other_voters(tmp_path, size):
+    with start_etcd_cluster(tmp_path, size, binaries=[OURS] * size) as cluster:
+        member, copy = cluster.members[0], tmp_path / "copy"
+        put_keys(cluster, member, "kept", 3)
+        for each in cluster.members:
+            each.kill()
+        del cluster.members[1:]
+        flags = [f"--data-dir={member.data_dir}", f"--backup-dir={copy}", "--with-v3"]
+        subprocess.run([ours_binary("etcdutl"), "backup", *flags], check=True)
+        shutil.rmtree(member.data_dir)
+        copy.rename(member.data_dir)
+
+        for _ in range(2):
+            member.restart(flags=["--force-new-cluster"])
+
+        put_keys(cluster, member, "new", 1)
+        keys = read_keys(cluster, member)
+        assert len(keys) == 4 and keys[b"new/0"][1] == 5 + (BUMP if size > 1 else 0)

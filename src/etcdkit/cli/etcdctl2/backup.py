@@ -10,6 +10,7 @@ Rules
     so without those changes they would have other results.
   * All entries count as committed in the copy. The commit index on disk may be older than what clients were told, so
     every acknowledged entry is kept, and possibly one whose result is unknown.
+  * The source's other voters are listed as removed. They may have later writes, so the forced start bumps the revision.
   * The WAL is written last: an interrupted copy is not a valid data directory. A failed one removes its files.
 
 Upstream: etcdctl/ctlv2/command/backup_command.go; the first rule is that of 3.5's etcdutl.
@@ -17,6 +18,7 @@ Upstream: etcdctl/ctlv2/command/backup_command.go; the first rule is that of 3.5
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import tempfile
@@ -44,6 +46,7 @@ from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members.membership import MEMBERS_PREFIX, REMOVED_PREFIX
 from etcdkit.state.members.roster import Roster
 from etcdkit.state.request.proposal import CLUSTER_MEMBER_ATTR_SET, V2, decode_entry_data
+from etcdkit.state.v2store import V2Store
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
 from etcdkit.storage.schema import buckets, meta
@@ -90,7 +93,8 @@ def copy_member(source: DataDir, target: DataDir, *, with_v3: bool, on_ignored: 
     contents = read_contents(str(source.wal), WalSnapshot(original.index, original.term))
     entries = (_translate(entry, with_v3, on_ignored) for entry in contents.entries)
     last = contents.entries[-1] if contents.entries else Entry(original.term, original.index)
-    snapshot = _make_snapshot(original, contents.entries, source, target, on_ignored)
+    member_id = etcdserver_pb2.Metadata.FromString(contents.metadata).NodeID
+    snapshot = _make_snapshot(original, contents.entries, member_id, source, target, on_ignored)
     start = WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state)
     hard_state = HardState(contents.hard_state.term, contents.hard_state.vote, last.index)
     with (
@@ -110,6 +114,7 @@ def copy_member(source: DataDir, target: DataDir, *, with_v3: bool, on_ignored: 
 def _make_snapshot(
     original: Snapshot,
     entries: StoredEntries,
+    member_id: int,
     source: DataDir,
     target: DataDir,
     on_ignored: Callable[[IgnoredEntry], None],
@@ -131,11 +136,24 @@ def _make_snapshot(
             on_ignored(IgnoredEntry(entries[v2.refused_learners[-1] - original.index - 1], f"uncertain: {doubt}"))
     if v2.index < original.index + len(entries):
         raise StorageError(f"entry {v2.index + 1} of the log cannot be applied")
-    for path in (*v2.store.list_children(MEMBERS_PREFIX), *v2.store.list_children(REMOVED_PREFIX)):
-        v2.store.delete(path, recursive=True)
+    _drop_members(v2.store, member_id)
     # The first entry of a log adds a member, so a snapshot can take its place.
     place = entries[0] if original.is_empty() else original
     return Snapshot(v2.store.dump(), place.index, place.term, ConfState())
+
+
+def _drop_members(store: V2Store, member_id: int) -> None:
+    members = store.list_children(MEMBERS_PREFIX)
+    voters = [
+        path.rpartition("/")[2]
+        for path in members
+        if not json.loads(store.find_value(f"{path}/raftAttributes") or "{}").get("isLearner")
+    ]
+    for path in (*members, *store.list_children(REMOVED_PREFIX)):
+        store.delete(path, recursive=True)
+    for voter in voters:
+        if voter != f"{member_id:x}":
+            store.create(f"{REMOVED_PREFIX}/{voter}", "")
 
 
 def _translate(entry: Entry, with_v3: bool, on_ignored: Callable[[IgnoredEntry], None]) -> Entry:

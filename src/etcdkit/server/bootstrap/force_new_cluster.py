@@ -11,6 +11,8 @@ The log also has changes that were refused. So the members are found by a dry ru
 
 The dropped voters may have acknowledged writes that this log lacks, so the revision must be bumped (`forced_bump`).
 The removals carry a mark that says so, which outlasts a kill. A second voter that never started needs no bump.
+A copy by `etcdctl backup` has no members, and lists the other voters of its source as removed. One of them is removed
+once more, for the mark; that change is refused, and does nothing.
 
 Upstream: etcdserver.restartAsStandaloneNode, createConfigChangeEnts.
 """
@@ -52,7 +54,10 @@ def force_new_cluster(recovered: Recovered, membership: ClusterMembership) -> No
     # The hard state's term may be older than that of the last entry, after a torn write.
     term = max(hard_state.term, kept.last_id().term, 1)
     changes = _plan_changes(member_id, membership)
-    if is_bump_due(recovered) or _drops_started_voter(member_id, membership, kept):
+    if own is None and not membership.get_members() and (removed := membership.get_removed_ids()):
+        changes.append(remove_change(min(removed)))
+        changes[-1].context = _mark(member_id)
+    elif is_bump_due(recovered) or _drops_started_voter(member_id, membership, kept):
         for change in changes:
             if change.type == raft_pb2.ConfChangeRemoveNode:
                 change.context = _mark(member_id)
