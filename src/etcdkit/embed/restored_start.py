@@ -36,7 +36,12 @@ from etcdkit.embed.settings.initial_cluster import check_members, pairs_text
 from etcdkit.server.bootstrap.former_members import load_former_members
 from etcdkit.server.bootstrap.join_cluster import CLUSTER_ID_HEADER, MEMBERS_PATH, read_members
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
-from etcdkit.server.bootstrap.placeholder import has_placeholder, plan_replacement, replace_placeholder
+from etcdkit.server.bootstrap.placeholder import (
+    has_placeholder,
+    maybe_set_peer_urls,
+    plan_replacement,
+    replace_placeholder,
+)
 from etcdkit.server.bootstrap.url_match import wait_difference
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.state.members import Member
@@ -56,12 +61,14 @@ ADVICE: Final = (
 async def complete_restore(context: RepairContext, facts: Facts) -> bool:
     """Return whether the files have changed. Raise StartError or StorageError."""
     config = context.config
-    if config.force_new_cluster or not has_placeholder(facts):
+    if not has_placeholder(facts):
         return False
+    if config.force_new_cluster:
+        return _take_peer_urls(context, facts)
     listed = await find_cluster_in_dns(config, context.log) if config.discovery_srv else context.listed
     if len(listed) <= 1 or (config.auto_join and config.name not in listed):
         await _check_only_copy(context, facts)
-        return False
+        return _take_peer_urls(context, facts)
     check_members(
         config, listed, await wait_difference(config.initial_advertise_peer_urls, listed.get(config.name, ()))
     )
@@ -76,6 +83,11 @@ async def complete_restore(context: RepairContext, facts: Facts) -> bool:
         initial_cluster=pairs_text(listed),
     )
     return True
+
+
+def _take_peer_urls(context: RepairContext, facts: Facts) -> bool:
+    with extending_start():
+        return maybe_set_peer_urls(facts, tuple(sorted(context.config.initial_advertise_peer_urls)))
 
 
 async def _wait_for_all(context: RepairContext, new_cluster: NewCluster) -> None:
@@ -120,7 +132,7 @@ async def _check_only_copy(context: RepairContext, facts: Facts) -> None:
         if answer is None:
             return ""
         with suppress(ValueError, KeyError, TypeError):
-            if any(member.id == facts.log.member_id for member in read_members(answer.body)):
+            if _is_second_copy(answer, facts, own_urls):
                 return url
         return url if answer.body.strip() == ALONE_TEXT.encode() else ""
 
@@ -138,6 +150,16 @@ async def _check_only_copy(context: RepairContext, facts: Facts) -> None:
         f"this member and its former peer {former.second_copy_url} were both restored as single members, "
         f"which would make two clusters. {ADVICE}"
     )
+
+
+def _is_second_copy(answer: HttpAnswer, facts: Facts, own_urls: set[str]) -> bool:
+    members = read_members(answer.body)
+    if int(answer.headers[CLUSTER_ID_HEADER], 16) == facts.log.cluster_id:
+        return True
+    # The cluster that this restore replaces may have grown from such a restore, too. This host has served in it.
+    if any(member.client_urls and not own_urls.isdisjoint(member.peer_urls) for member in members):
+        return False
+    return any(member.id == facts.log.member_id for member in members)
 
 
 async def _ask(context: RepairContext, url: str) -> HttpAnswer | None:

@@ -2,6 +2,9 @@
 
 The result is what a restore with these flags would have written, so both kinds of directory form one cluster.
 
+A member that starts alone keeps the placeholder's IDs, by which a second copy knows it, and takes only its peer URLs.
+Its entry has no name then. So it still counts as the placeholder if this start fails before the election.
+
 The log is replaced last, in one rename. Until then it has the placeholder, and a start repeats all steps.
 """
 
@@ -10,6 +13,7 @@ from __future__ import annotations
 import os
 import shutil
 from contextlib import closing
+from dataclasses import replace
 from typing import Final
 
 from etcdkit.base.disk.files import sync_directory
@@ -40,8 +44,23 @@ def has_placeholder(facts: Facts) -> bool:
     log, database = facts.log, facts.database
     if not (log.is_just_restored and log.last_index == 1 and database.is_intact and database.term <= RESTORE_TERM):
         return False
+    member = _read_member(facts)
+    return is_placeholder(member) or not member.name
+
+
+def _read_member(facts: Facts) -> Member:
     [entry] = read_contents(os.fspath(facts.data_dir.wal), WalSnapshot()).entries
-    return is_placeholder(Member.from_json(ConfChange.FromString(entry.data).context))
+    return Member.from_json(ConfChange.FromString(entry.data).context)
+
+
+def maybe_set_peer_urls(facts: Facts, peer_urls: tuple[str, ...]) -> bool:
+    """Give the placeholder the URLs at which later members reach it. Raise StorageError."""
+    member = _read_member(facts)
+    if member.peer_urls == peer_urls:
+        return False
+    moved = replace(member, name="", peer_urls=peer_urls)
+    replace_placeholder(facts, NewCluster(member_id=member.id, cluster_id=facts.log.cluster_id, members=(moved,)))
+    return True
 
 
 def plan_replacement(facts: Facts, planned: NewCluster) -> NewCluster:
@@ -67,7 +86,8 @@ def replace_placeholder(facts: Facts, new_cluster: NewCluster) -> None:
         (new_log / segment).replace(data_dir.wal / segment)
         sync_directory(data_dir.wal)
         new_log.rmdir()
-        (data_dir.snap / snap_file_name(term=RESTORE_TERM, index=1)).unlink(missing_ok=True)
+        if len(new_cluster.members) > 1:  # otherwise the new file has taken its name
+            (data_dir.snap / snap_file_name(term=RESTORE_TERM, index=1)).unlink(missing_ok=True)
 
 
 def _read_v2(facts: Facts) -> V2Store:
