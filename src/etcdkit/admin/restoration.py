@@ -17,6 +17,7 @@ from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.errors import AdminError, InvalidDatabase, InvalidSetting, reason_of
 from etcdkit.admin.later_requests import describe_foreign_log, find_member
 from etcdkit.admin.point_in_time import PointInTime, check_is_whole, snapshot_at
+from etcdkit.admin.second_restore import IF_REPEATED, check_bump, find_archived_revision
 from etcdkit.base.disk.file_digest import has_digest, matches_digest
 from etcdkit.base.go.urls import UrlError, parse_urls
 from etcdkit.base.invariant import StorageError
@@ -35,6 +36,10 @@ from etcdkit.storage.wal.directory import is_empty_mount
 
 # A member's start adds this prefix; the restore of 3.5 does not.
 START_PREFIX: Final = "error setting up initial cluster: "
+V2_CONTENT: Final = (
+    "the restored data has v2 keys, users or roles, so a member refuses to start with it as etcd 3.6 or later. Start "
+    "as 3.5 and remove them, or drop them: start all members with --v2-deprecation=write-only-skip-check"
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -108,13 +113,16 @@ def restore(
     wal_dir = settings.wal_dir or os.path.normpath(DataDir(Path(data_dir)).wal)
     _check_folders(data_dir, wal_dir)
     source, missing = _choose_source(source, settings, log)
+    archived = find_archived_revision(Path(source), is_folder=point is not None)
     archive_log = _ArchiveLog(log)
     with snapshot_at(Path(source), point, Path(data_dir), archive_log) if point else nullcontext(source) as snapshot:
         snap_dir = os.path.normpath(DataDir(Path(data_dir)).snap)
         places = {"path": str(snapshot), "wal-dir": wal_dir, "data-dir": data_dir, "snap-dir": snap_dir}
         log.step("restoring snapshot", places)
-        report = _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log)
+        report = _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log, archived)
         log.step("restored snapshot", places)
+    if settings.bump_revision == BUMP_DEFAULT:
+        log.warn(IF_REPEATED)
     report.uncertain += archive_log.warnings
     report.missing += missing
     if settings.skip_hash_check and os.path.isfile(source) and not _is_verified(Path(source)):
@@ -166,7 +174,13 @@ def _check_folders(data_dir: str, wal_dir: str) -> None:
 
 
 def _write(
-    snapshot: str, data_dir: Path, wal_dir: Path, new_cluster: NewCluster, settings: RestoreSettings, log: AdminLog
+    snapshot: str,
+    data_dir: Path,
+    wal_dir: Path,
+    new_cluster: NewCluster,
+    settings: RestoreSettings,
+    log: AdminLog,
+    archived_revision: int,
 ) -> RestoreReport:
     report = RestoreReport()
 
@@ -179,7 +193,8 @@ def _write(
         log.rescued(report_of(rescued))
         check_nothing_missing(rescued.missing, accept_loss=settings.accept_loss)
 
-    def log_bump(latest: int, raised: int) -> None:
+    def note_bump(latest: int, raised: int) -> None:
+        check_bump(latest=latest, bump=raised - latest, archived=archived_revision)
         fields = {"latest-revision": latest, "bump-amount": raised - latest, "new-latest-revision": raised}
         log.step("bumping latest revision", fields)
         log.step("marking revision compacted", {"revision": raised})
@@ -196,12 +211,13 @@ def _write(
             wal_dir=wal_dir,
             check_hash=not settings.skip_hash_check,
             bump_revision=settings.bump_revision,
-            on_bump=log_bump,
+            on_bump=note_bump,
             on_rescued=note_rescued,
             source_wal_dir=Path(settings.from_wal_dir) if settings.from_wal_dir else None,
             apply_uncertain=settings.apply_uncertain,
             on_database=lambda: log.step("Trimming membership information from the backend...", {}),
             on_member=log_member,
+            on_v2_content=lambda: log.warn(V2_CONTENT),
         )
     except BoltError as error:
         raise InvalidDatabase(f"failed to open database: {error}") from None

@@ -296,7 +296,9 @@ class Run:
             except Exit as refusal:
                 self.story.append(f"  {words} is refused: {refusal.text}")
                 assert not data_dir.exists()
-                if before <= set(list_archives(self.folder)):  # Otherwise the service has just removed an archive.
+                if needed := re.search(r"every member with (--bump-revision=\d+)", refusal.text):
+                    words = (*words, needed[1])
+                elif before <= set(list_archives(self.folder)):  # Otherwise the service has removed an archive.
                     assert re.search("not in the archives|do not cover|choose with --history|has no arch", refusal.text)
                     return None
         printed = output.buffer.getvalue().decode()

@@ -1,5 +1,6 @@
 """The restores of common guides and installers give one cluster, or none. They pass no flag for a bump."""
 
+import re
 import shutil
 import subprocess
 
@@ -215,10 +216,73 @@ def test_a_forced_start_ends_the_wait_and_others_join(tmp_path):
 
         member.restart(flags=["--force-new-cluster"])
         member.restart(flags=[])
-        cluster.ctl("member", "update", f"{cluster.member_ids()['m0']:x}", f"--peer-urls={member.peer_url}")
         cluster.add_member(binary=member.binary)
 
         check_one_cluster(cluster)
+
+
+@pytest.mark.parametrize("second_host", [0, 1])
+def test_one_host_is_restored_and_others_join_also_a_second_time(tmp_path, second_host):
+    with start_cluster(tmp_path, 1) as cluster:
+        [first] = cluster.members
+        restore(first, back_up_and_stop(cluster))
+        first.start()
+        cluster.add_member(binary=first.binary)
+        check_one_cluster(cluster)
+        backup = save(cluster, "second.db")
+        member = cluster.members[second_host]
+        member.kill()  # the other one runs on, without a quorum
+
+        list_for(member, member)
+        restore(member, backup)
+        member.start()
+
+        assert len(read_keys(cluster, member)) == 5
+
+
+def test_a_start_alone_that_fails_before_its_election_binds_nothing(tmp_path):
+    with start_cluster(tmp_path) as cluster:
+        v2 = ["env", "ETCDCTL_API=2", str(reference_binary("etcdctl")), f"--endpoints={cluster.members[0].client_url}"]
+        subprocess.run([*v2, "set", "old", "kept"], check=True)
+        backup = back_up_and_stop(cluster)
+        for member in cluster.members:
+            restore(member, backup)
+        first = cluster.members[0]
+        list_for(first, first)
+        first.flags = ["--behave-as=3.6"]
+        assert "disallowed custom content" in run_to_exit(first)[1]
+
+        list_for(first, *cluster.members)
+        first.flags = []
+        start_all(cluster)
+
+        check_one_cluster(cluster)
+
+
+def test_a_restore_with_v2_keys_names_the_flag_that_lets_it_start_as_3_6(tmp_path, capfd):
+    with start_cluster(tmp_path, 1) as cluster:
+        [member] = cluster.members
+        v2 = ["env", "ETCDCTL_API=2", str(reference_binary("etcdctl")), f"--endpoints={member.client_url}"]
+        subprocess.run([*v2, "set", "old", "dropped"], check=True)
+        restore(member, back_up_and_stop(cluster))
+        [flag] = re.findall(r"3\.6 or later.* (--v2-deprecation=\S+)", capfd.readouterr().err)
+
+        member.restart(flags=["--behave-as=3.6", flag])
+
+        assert len(read_keys(cluster, member)) == 3
+
+
+def test_a_member_that_misses_a_second_restore_with_the_advised_bump_is_rejected(tmp_path, capfd):
+    with start_cluster(tmp_path) as cluster:
+        backup = back_up_and_stop(cluster)
+        *restored, missed = cluster.members
+        restore(missed, backup, *flags_of(missed))
+        [flag] = re.findall(r"--bump-revision=\d+", capfd.readouterr().err)
+        for member in restored:
+            restore(member, backup, flag, *flags_of(member))
+            member.start(wait=False)
+
+        start_until(missed, OTHER_CLUSTER)
 
 
 def test_kubespray_saves_without_a_quorum_restores_one_member_and_adds_the_others(tmp_path):

@@ -45,6 +45,7 @@ from etcdkit.state.members import Member
 from etcdkit.state.members.membership import MEMBERS_PREFIX
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
+from etcdkit.state.v2store.user_content import has_user_content
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
 from etcdkit.storage.bolt.v2_trailer import read_trailer
@@ -72,6 +73,7 @@ def restore(
     on_database: Callable[[], None] = lambda: None,
     on_member: Callable[[int, Member], None] = lambda cluster_id, member: None,
     on_rescued: Callable[[Rescued], None] = lambda rescued: None,
+    on_v2_content: Callable[[], None] = lambda: None,
     source_wal_dir: Path | None = None,
     apply_uncertain: bool = False,
 ) -> None:
@@ -81,7 +83,7 @@ def restore(
     checked if `check_hash`, or the data directory of a stopped member. `bump_revision` raises the newest revision by
     that much, and marks it as compacted; `on_bump` gets the old and the new one. `on_database` is called once the
     database is written, `on_member` with the cluster's ID for each member, `on_rescued` with what was left of a data
-    directory. Its log may be in `source_wal_dir`.
+    directory. Its log may be in `source_wal_dir`. `on_v2_content` is called if v2 keys, users or roles were restored.
     """
     if not snapshot.is_dir():
         check_digest(snapshot, check_hash=check_hash)
@@ -120,6 +122,8 @@ def restore(
         for member in new_cluster.members:
             on_member(new_cluster.cluster_id, member)
         write_log(wal_dir, new_cluster, point)
+    if has_user_content(v2store):
+        on_v2_content()
 
 
 def check_digest(snapshot: Path, *, check_hash: bool) -> None:

@@ -145,3 +145,37 @@ def test_an_incremental_archive_is_not_restored_alone(tmp_path: Path) -> None:
     with pytest.raises(Exit, match="is incremental"):
         restore(archive)
     assert not (tmp_path / "data").exists()
+
+
+def write_restored_twice(folder: Path, newest: int) -> Path:
+    """Return the archive of revision 100. The other one is of a cluster that was restored from revision 10."""
+    folder.mkdir()
+    write_archive(folder / archive_name(2000, None, newest), [put(newest, b"a", b"2")])
+    return write_archive(folder / archive_name(1000, None, 100), [put(100, b"a", b"1")])
+
+
+@pytest.mark.parametrize("is_file", [False, True])
+@pytest.mark.parametrize(
+    ("newest", "words", "needed"),
+    [
+        (1_000_000_030, [], 2_000_000_000),  # below the new revision, but that cluster may have gone on
+        (1_000_900_000, [], 2_000_000_000),
+        (2_000_000_130, ["--bump-revision=2000000000"], 3_000_000_000),
+    ],
+)
+def test_a_second_restore_names_the_bump_that_it_needs(newest, words, needed, is_file, tmp_path: Path) -> None:
+    archive = write_restored_twice(tmp_path / "archives", newest)
+    source = [str(archive)] if is_file else [str(archive.parent), "--revision=100", "--history=1"]
+    command = ["snapshot", "restore", *source, f"--data-dir={tmp_path}/data"]
+
+    with pytest.raises(Exit, match=f"revisions up to {newest}, .* --bump-revision={needed}\\."):
+        run([*command, *words])
+
+    assert not (tmp_path / "data").exists()
+    assert run([*command, f"--bump-revision={needed}"]) == 0
+
+
+@pytest.mark.parametrize(("newest", "words"), [(400_000_000, []), (1_000_000_030, ["--bump-revision=0"])])
+def test_a_busy_cluster_and_a_look_at_old_data_need_no_larger_bump(newest, words, tmp_path: Path) -> None:
+    write_restored_twice(tmp_path / "archives", newest)
+    assert restore(tmp_path / "archives", "--revision=100", "--history=1", *words) == 0

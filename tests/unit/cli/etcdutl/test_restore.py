@@ -67,3 +67,14 @@ def test_a_restore_bumps_and_compacts_unless_the_bump_is_0(flags, revision, comp
 
     found = hash_file(str(tmp_path / "new"), 0)
     assert (found.revision, found.compact_revision) == (revision, compacted)
+
+
+@pytest.mark.parametrize(("flags", "is_told"), [([], True), (["--bump-revision=2000000000"], False)])
+def test_a_restore_says_what_a_second_one_needs(flags, is_told, tmp_path: Path, capfd) -> None:
+    serve(tmp_path, "first")
+
+    run(["snapshot", "restore", str(tmp_path / "data"), f"--data-dir={tmp_path / 'new'}", *flags])
+
+    printed = capfd.readouterr().err
+    assert ("again with --bump-revision=2000000000" in printed) == is_told
+    assert "has v2 keys" not in printed
