@@ -71,6 +71,10 @@ class AdminLog:
     def info(self, text: str) -> None:
         logging.getLogger("etcdkit.admin").info("%s", text)
 
+    def advise(self, text: str) -> None:
+        """Advice for later steps. Unlike a warning, it is no doubt about the result."""
+        self.info(text)
+
     def warn(self, text: str) -> None:
         logging.getLogger("etcdkit.admin").warning("%s", text)
 

@@ -122,7 +122,7 @@ def restore(
         report = _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log, archived)
         log.step("restored snapshot", places)
     if settings.bump_revision == BUMP_DEFAULT:
-        log.warn(IF_REPEATED)
+        log.advise(IF_REPEATED)
     report.uncertain += archive_log.warnings
     report.missing += missing
     if settings.skip_hash_check and os.path.isfile(source) and not _is_verified(Path(source)):
@@ -217,7 +217,7 @@ def _write(
             apply_uncertain=settings.apply_uncertain,
             on_database=lambda: log.step("Trimming membership information from the backend...", {}),
             on_member=log_member,
-            on_v2_content=lambda: log.warn(V2_CONTENT),
+            on_v2_content=lambda: log.advise(V2_CONTENT),
         )
     except BoltError as error:
         raise InvalidDatabase(f"failed to open database: {error}") from None

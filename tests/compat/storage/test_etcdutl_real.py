@@ -85,7 +85,7 @@ def level(output: bytes) -> bytes:
     output = re.sub(rb', "stack": "[^"]*"', b"", output)
     # Ours bumps by default, and derives the cluster ID also from the content.
     output = re.sub(rb"(?m)^.*\t(bumping latest revision|marking revision compacted)\t.*\n", b"", output)
-    output = re.sub(rb"(?m)^Warning: if a cluster has run from an earlier restore .*\n", b"", output)
+    output = re.sub(rb"(?m)^Note: if a cluster has run from an earlier restore .*\n", b"", output)
     output = re.sub(rb'"cluster-id": "\w+"', b'"cluster-id": ID', output)
     output = re.sub(rb'"took": [0-9.e-]+', b'"took": TOOK', output)
     output = re.sub(rb"\b3\.5\.(1|33)\b", b"VERSION", output)

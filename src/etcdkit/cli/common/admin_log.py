@@ -34,6 +34,9 @@ class PrintedLog(AdminLog):
     def info(self, text: str) -> None:
         print(safe_message(text), flush=True)
 
+    def advise(self, text: str) -> None:
+        print_error(f"Note: {safe_message(text)}\n")
+
     def warn(self, text: str) -> None:
         print_error(f"Warning: {safe_message(text)}\n")
 
