@@ -7,6 +7,7 @@ and error. Rows in DIFFERENT are where we differ, each with its reason.
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -222,7 +223,11 @@ def test_command_lines(line: str, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("variables", "line"), WITH_ENVIRONMENT)
 def test_variables(variables: str, line: str, tmp_path: Path) -> None:
-    _compare(line.split(), dict(item.split("=", 1) for item in variables.split()), tmp_path)
+    real, ours = _run_both(line.split(), dict(item.split("=", 1) for item in variables.split()), tmp_path)
+
+    # We log only the name of an unknown variable.
+    without_values = [re.sub(r'("environment-variable": "\w+)=[^"]*', r"\1", each) for each in real.complaints]
+    assert (ours.code, ours.complaints) == (real.code, without_values)
 
 
 @pytest.mark.sample
@@ -257,6 +262,7 @@ def test_help_names_every_flag_that_the_real_one_names(tmp_path: Path) -> None:
     assert (real.returncode, ours.returncode) == (0, 0)
     assert ours.stderr.startswith("Usage:\n") and real.stderr.startswith("Usage:\n")
     wanted = _flags_with_defaults(real.stdout) | {"--enable-v2": "true"}  # docs/develop/v2-api.md
+    wanted |= {"--cors": "", "--host-whitelist": ""}  # docs/deploy/security.md
     assert wanted.items() <= _flags_with_defaults(ours.stdout).items()
 
 
