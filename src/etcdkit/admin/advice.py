@@ -30,7 +30,7 @@ def check_not_left_behind(path: str) -> None:
     # Imported here: they need the server's libraries.
     from etcdkit.server.datadir.inspect import inspect
     from etcdkit.server.datadir.layout import DataDir
-    from etcdkit.server.datadir.old_layout import find_store
+    from etcdkit.server.upgrade.old_layout import find_store
 
     directory = DataDir(file.parents[2])
     if find_store(directory) is None:

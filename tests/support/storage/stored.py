@@ -10,9 +10,9 @@ from pathlib import Path
 from etcdkit.base.log import silent_logger
 from etcdkit.pb.raft_values import Snapshot
 from etcdkit.server.datadir.offline import open_file
+from etcdkit.server.upgrade.add_checksums import add_checksums
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import SCHEMA_KEY, checksum_of
-from etcdkit.storage.backend.checksums.migration import add_checksums
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion, mark_without_checksums
 from etcdkit.storage.bolt.import_bolt import build_version

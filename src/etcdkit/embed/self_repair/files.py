@@ -16,9 +16,9 @@ from typing import Final
 from etcdkit.base.disk.files import sync_directory, write_atomically
 from etcdkit.embed.self_repair.rules import record_snapshot
 from etcdkit.pb.raft_values import Snapshot
-from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.upgrade import old_layout
 from etcdkit.storage.snap.snapshotter import Snapshotter, parse_snap_name
 from etcdkit.storage.wal import Wal
 from etcdkit.storage.wal.files import make_directory

@@ -16,11 +16,11 @@ from etcdkit.base.invariant import InUse, LogRefused, StorageError, TooNew
 from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.facts import REPLACING_PEERS_MIN, DatabaseFacts, Facts, LogFacts, State
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.datadir.store_id import digest_of_file, parse_id, read_id_file
+from etcdkit.server.upgrade import old_layout
 from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import StoreReader

@@ -7,13 +7,13 @@ from pathlib import Path
 
 from etcdkit.base.invariant import LogRefused
 from etcdkit.pb import raft_pb2
-from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.decide import decide_by_files
 from etcdkit.server.datadir.facts import Facts, LogFacts, State
 from etcdkit.server.datadir.logged_versions import find_versions
 from etcdkit.server.datadir.peers import Place
 from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.snap_files import find_snapshot
+from etcdkit.server.upgrade import old_layout
 from etcdkit.state.members import Member
 from etcdkit.state.members.member import is_promotion
 from etcdkit.state.members.membership import read_members, read_removed_ids

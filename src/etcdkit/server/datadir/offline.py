@@ -8,7 +8,6 @@ from pathlib import Path
 
 from etcdkit.base.disk.folders import inheriting_owner, keeping_owner
 from etcdkit.base.invariant import StorageError
-from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.decide import decide, decide_by_files
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts, State
 from etcdkit.server.datadir.inspect import inspect
@@ -16,6 +15,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.repairs import Repair, find_barred_store
+from etcdkit.server.upgrade import old_layout
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import is_lmdb

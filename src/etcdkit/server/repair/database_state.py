@@ -19,10 +19,10 @@ from typing import NamedTuple
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import IdFile
 from etcdkit.server.repair.revision_holes import RecordRuns
+from etcdkit.server.upgrade import old_layout
 from etcdkit.state.members.roster import Roster, read_roster
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import MIGRATED_KEY, MIGRATION_KEY

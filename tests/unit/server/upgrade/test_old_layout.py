@@ -113,7 +113,7 @@ def test_a_kill_at_each_step(old, tmp_path):
 class PowerCuts:
     """Before each sync, collects what a power cut can leave: any names that changed since their directory's sync.
 
-    The rename of the store is atomic, so its file keeps at least one name. test_migration.py cuts LMDB's commits.
+    The rename of the store is atomic, so its file keeps at least one name. test_add_checksums.py cuts LMDB's commits.
     """
 
     def __init__(self, root):

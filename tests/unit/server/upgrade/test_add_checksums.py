@@ -10,8 +10,8 @@ from contextlib import closing
 
 import pytest
 
+from etcdkit.server.upgrade import add_checksums as migration
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.checksums import migration
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import defragment_store
 from etcdkit.storage.backend.store_version import expects_checksums
@@ -27,7 +27,7 @@ DATA = "snap/db"
 KILLED_AFTER_ONE_STEP = """
 import os, pathlib, sys
 from tests.support.storage.stored import open_migrated
-from etcdkit.storage.backend.checksums import migration
+from etcdkit.server.upgrade import add_checksums as migration
 migration.STEP_CHUNKS, step = 1, migration._step
 migration._step = lambda *arguments: step(*arguments) and os.kill(os.getpid(), 9)
 open_migrated(pathlib.Path(sys.argv[1])).close()
