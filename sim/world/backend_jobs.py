@@ -100,8 +100,6 @@ class VirtualInstall:
 class JobBackend(VirtualBackend):
     """The store of a running member, with its background jobs. Implements `bucket_store.ServerBackend`."""
 
-    has_checksums = False
-
     def __init__(self, disk: Disk, **timing: Any) -> None:
         """`timing`: see `VirtualBackend`."""
         super().__init__(disk.database, on_replaced=disk.adopt, **timing)
@@ -132,8 +130,8 @@ class JobBackend(VirtualBackend):
     def start_defragment(self) -> NoReturn:
         raise JobError("defragmentation: a simulated store has no pages")
 
-    def start_scrub(self) -> NoReturn:
-        raise JobError("scrub: a simulated store has no pages")
+    def start_scrub(self) -> Generator[int, None, None]:
+        yield from ()  # there are no pages to verify
 
     def start_hash(self) -> NoReturn:
         raise JobError("hash: a simulated store is compared by the simulator itself")

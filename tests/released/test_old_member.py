@@ -1,7 +1,6 @@
-"""A directory that an earlier release still uses, or will use again, stays usable for it."""
+"""A start checks its settings before it upgrades a directory."""
 
 import asyncio
-import subprocess
 
 import pytest
 
@@ -9,38 +8,10 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed.etcd import Etcd
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.offline import rewriting_database
-from tests.support.harness import start_etcd
-from tests.support.machine import released_etcd
-from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
-from tests.support.patient_client import patient_client
 from tests.support.server.members import files_of
 from tests.support.server.running_server import make_config
 
 pytestmark = pytest.mark.slow(order=4)
-
-
-def test_offline_commands_and_an_old_member_with_a_wal_dir_exclude_each_other(tmp_path):
-    data = tmp_path / "default.etcd"
-
-    def start(**more):
-        return start_etcd(tmp_path, binary=released_etcd("0.4.1"), flags=[f"--wal-dir={tmp_path}/wal"], **more)
-
-    def etcdutl(*words):
-        command = [ours_binary("etcdutl"), *words, "--timeout=100ms", f"--data-dir={data}"]
-        return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=False)
-
-    with start() as member, patient_client([member.endpoint]) as client:
-        for refused in (etcdutl("defrag"), etcdutl("migrate", "--target-version=3.6", "--force")):
-            assert refused.returncode and "running member" in refused.stderr
-        client.kv.put(b"key", b"kept")
-    with rewriting_database(DataDir(data)), start(wait=False) as member:
-        assert member.process.wait(PATIENCE_SECONDS) == 1
-
-    assert etcdutl("defrag").returncode == 0
-    with start() as member, patient_client([member.endpoint]) as client:
-        assert client.kv.get(b"key").kvs[0].value == b"kept"
 
 
 async def start_and_stop(folder, **settings):

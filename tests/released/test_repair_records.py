@@ -7,7 +7,10 @@ import shutil
 import pytest
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.log import silent_logger
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.record import RecordFile
+from etcdkit.server.upgrade.steps import upgrade
 from tests.released.repair_records import CALLS, DETAILS
 from tests.released.stored_data import auto_joined, connect, read_cluster_state
 from tests.support.faults.repairs import count_repairs
@@ -26,6 +29,7 @@ def test_the_member_serves_after_one_repair(archives, tmp_path, release, kind):
     expected = json.loads((tmp_path / "expected.json").read_text())
     files = tmp_path / "m3.etcd/member"
     shutil.copytree(tmp_path / kind, files, dirs_exist_ok=True)
+    upgrade(DataDir(files.parent), silent_logger())
     for name, value in DETAILS[release].get(kind, {}).items():
         assert getattr(RecordFile(files).load(), name) == value
     os.utime(files / "snap/db", ns=(expected["mtime"], expected["mtime"]))  # the archive rounds it

@@ -11,12 +11,11 @@ import pytest
 from etcdkit.base.errors import PermissionDenied
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.pb.rpc_pb2 import NOSPACE
-from etcdkit.storage.backend.store_version import expects_checksums
-from tests.released.stored_data import DIRECT, FLAGS, OPEN_V2, auto_joined, connect, read_cluster_state, read_state, run
+from etcdkit.server.upgrade.old_layout import has_checksums
+from tests.released.stored_data import DIRECT, FLAGS, OPEN_V2, auto_joined, connect, read_cluster_state, read_state
 from tests.support.harness import start_etcd
 from tests.support.machine import released_etcd
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
 from tests.support.server.members import utl
 from tools.releases import PREVIOUS
 
@@ -73,7 +72,7 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
         tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=flags_for(name), wait=False
     ) as member:
         assert read_state(member) == expected
-        assert expects_checksums(data_dir / "member/snap/db") and not (data_dir / "member/store").exists()
+        assert has_checksums(data_dir / "member/snap/db") and not (data_dir / "member/store").exists()
         with connect(member, "alice") as alice, pytest.raises(PermissionDenied):
             alice.kv.get(b"/leased")
         with connect(member) as root:
@@ -112,31 +111,6 @@ def test_a_rollback_to_the_previous_release_keeps_all_data(archives, tmp_path, n
                 root.kv.put(b"/new/%d" % step, b"kept")
             expected = read_state(member)
         assert "self-repair:" not in (tmp_path / "default.log").read_text()
-
-
-@pytest.mark.parametrize("name", ["killed.etcd", "3.7.etcd"])
-@pytest.mark.parametrize(("release", "stored"), [("0.4.1", "etcdkit-0.4.0"), ("0.3.0", "etcdkit-0.3.0")])
-def test_a_release_before_0_5_refuses_a_converted_store_and_opens_its_export(archives, tmp_path, name, release, stored):
-    previous = released_etcd(release)
-    converted, exported = archives.copy(stored, tmp_path, name), tmp_path / "exported.etcd"
-
-    def start(binary, data_dir):
-        return start_etcd(tmp_path, binary=binary, data_dir=data_dir, flags=flags_for(name), wait=False)
-
-    with start(ours_binary("etcd"), converted) as member:
-        with connect(member) as root:
-            root.maintenance.disarm()
-            root.kv.put(b"/new", b"written after the upgrade")
-        expected = read_state(member)
-    with start(previous, converted) as member:
-        assert member.process.wait(PATIENCE_SECONDS) == 1
-    assert "is not a bbolt file" in (tmp_path / "default.log").read_text()
-
-    run(ours_binary("etcdutl"), "export-data-dir", exported, f"--data-dir={converted}")
-
-    for binary in (previous, ours_binary("etcd")):
-        with start(binary, exported) as member:
-            assert read_state(member) == expected
 
 
 @pytest.mark.parametrize("release", [release for release in STORED if "histories:2" in STORED[release]])

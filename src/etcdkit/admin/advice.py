@@ -36,7 +36,7 @@ def check_not_left_behind(path: str) -> None:
     if find_store(directory) is None:
         return
     facts = inspect(directory, open_stores=False)
-    if facts.database.is_intact and not facts.is_old_layout:
+    if facts.database.is_intact and facts.database.path == directory.db:
         return
     data_dir = shlex.quote(str(directory.path))
     state = "is out of date" if file.exists() else "does not exist"

@@ -44,6 +44,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.environment import Environment
 from etcdkit.server.server import Server
+from etcdkit.server.upgrade.steps import upgrade
 from etcdkit.server.upkeep.compaction_policy import Compactor, make_compactor
 from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
 from etcdkit.state.v2store import V2Store
@@ -74,6 +75,7 @@ def open_server(
     if plan is None:
         from etcdkit.server.datadir.offline import plan_start  # a usual start does not need it
 
+        upgrade(data_dir, log, progress)
         plan = plan_start(data_dir)
     progress = progress or StartProgress()
     wakers: list[Callable[[], None]] = []

@@ -7,25 +7,37 @@ from contextlib import closing
 from itertools import chain
 from pathlib import Path
 
+import lmdb
+
 from etcdkit.base.log import silent_logger
 from etcdkit.pb.raft_values import Snapshot
 from etcdkit.server.datadir.offline import open_file
 from etcdkit.server.upgrade.add_checksums import add_checksums
+from etcdkit.server.upgrade.old_layout import has_checksums, mark_without_checksums
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import SCHEMA_KEY, checksum_of
 from etcdkit.storage.backend.pages.file_format import is_lmdb
-from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion, mark_without_checksums
+from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.bolt.import_bolt import build_version
-from etcdkit.storage.schema import meta
+from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.snap.snapshotter import decode_snapshot_file
 
 
 def open_without_checksums(member):
-    """Make an empty store as releases up to 0.3.0 did, and open it."""
-    with closing(StoreFolder(member / "snap/db")) as store:
-        mark_without_checksums(store.path)
-        StoreVersion(store.path, has_checksums=False).close()
-    return Backend.open(member)
+    """Open a new store whose checksums count for nothing, like those of an interrupted upgrade."""
+    backend = Backend.open(member)
+    mark_without_checksums(member / "snap/db")
+    return backend
+
+
+def write_old_store(file, content, *, lmdb_version=0):
+    """Write {bucket: stored items} as releases up to 0.3.0 did."""
+    with lmdb.open(
+        str(file), subdir=False, max_dbs=buckets.COUNT, map_size=1 << 30, lock=False, lib_version=lmdb_version
+    ) as env:
+        for bucket, name in enumerate(buckets.NAMES):
+            with env.begin(env.open_db(name), write=True) as txn:
+                txn.cursor().putmulti(content.get(bucket, ()), append=True)
 
 
 def change_in_place(path, old, new):
@@ -62,9 +74,8 @@ def open_or_import(member):
 
 def open_migrated(member):
     """Add checksums as a start does, and open the store."""
-    with closing(StoreFolder(member / "snap/db")) as store, closing(store.open_current(0)) as version:
-        if not version.has_checksums:
-            add_checksums(store, version, silent_logger())
+    if not has_checksums(member / "snap/db"):
+        add_checksums(member / "snap/db", silent_logger())
     return Backend.open(member)
 
 

@@ -21,7 +21,7 @@ from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import is_tombstone
 
 if TYPE_CHECKING:
-    from etcdkit.storage.backend.offline import StoreReader
+    from etcdkit.server.datadir.inspect import DatabaseReader
 
 
 def snapshot_status(path: str, behavior: Behavior = V3_5) -> SnapshotStatus:
@@ -35,7 +35,7 @@ def snapshot_status(path: str, behavior: Behavior = V3_5) -> SnapshotStatus:
         raise AdminError("file size too small" if _is_begun(path) else "invalid database") from None
 
 
-def _open(path: Path) -> BoltReader | StoreReader:
+def _open(path: Path) -> DatabaseReader:
     """An installation without the server's libraries reads only bbolt files."""
     try:
         return BoltReader(path)
@@ -55,7 +55,7 @@ def _is_begun(path: str) -> bool:
         return page is not None and page.page_bytes <= size < 2 * page.page_bytes
 
 
-def _read(reader: BoltReader | StoreReader, behavior: Behavior) -> SnapshotStatus:
+def _read(reader: DatabaseReader, behavior: Behavior) -> SnapshotStatus:
     crc = 0
     records = 0
     live_keys: set[bytes] = set()

@@ -19,6 +19,8 @@ from etcdkit.server.datadir.facts import REPLACING_PEERS_MIN, Facts, State
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.repairs import Repair
+from etcdkit.server.upgrade.steps import upgrade
+from etcdkit.storage.backend.damage import StoreDamaged
 
 
 class RepairContext:
@@ -39,7 +41,12 @@ class RepairContext:
         self.listed_urls = [url for name, urls in self.listed.items() if name != config.name for url in urls]
 
     def inspect(self, damage: StorageError | None = None) -> Facts:
-        """Return the facts of the directory, with those of the flags and of this start."""
+        """Upgrade the directory. Return its facts, with those of the flags and of this start."""
+        if damage is None:
+            try:
+                upgrade(self.data_dir, self.log, self.progress)
+            except StoreDamaged as error:
+                damage = error
         facts = inspect(self.data_dir, damage=damage, progress=self.progress)
         repair, config = facts.repair, self.config
         repair.is_on = self.is_on

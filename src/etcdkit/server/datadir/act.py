@@ -19,8 +19,6 @@ from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id, parse_id, read_id_file
-from etcdkit.server.upgrade import old_layout
-from etcdkit.server.upgrade.add_checksums import add_checksums
 from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
@@ -45,25 +43,15 @@ def prepare_store(plan: Plan, log: logging.Logger, progress: StartProgress | Non
     """Raise StorageError."""
     facts, data_dir = plan.facts, plan.facts.data_dir
     check_unchanged(facts, with_log=False)
+    if facts.needs_upgrade:  # the upgrade has seen other files
+        raise _changed(facts)
     with storage_errors(f"cannot prepare {data_dir.db}"):
         _tidy_snap(plan, log)
-        if facts.is_old_layout:
-            if facts.second is not None:
-                data_dir.db.replace(data_dir.imported_db)
-            old_layout.move_store(data_dir, facts.database)
-            log_info(log, "moved the store of an earlier release", path=str(data_dir.db))
-        elif plan.action == Action.IMPORT:
-            old_layout.forget_snap(data_dir)
-            if aside := old_layout.retire_store(data_dir):
-                log_warn(log, "member/snap/db replaces the store of an earlier release; kept that", path=str(aside))
         with closing(StoreFolder(data_dir.db, is_checked=True)) as store:
-            if plan.action not in (Action.OPEN, Action.MOVE):
+            if not plan.keeps_store:
                 _replace(plan, store, log, progress or StartProgress())
             with closing(store.open_current(MAP_BYTES)) as version:
-                if not version.has_checksums:
-                    add_checksums(store, version, log)
                 _tie_to_log(plan, version, log)
-        old_layout.clean_up(data_dir)
         data_dir.crash_mark.unlink(missing_ok=True)
 
 
@@ -107,13 +95,15 @@ def _replace(plan: Plan, store: StoreFolder, log: logging.Logger, progress: Star
 def _tie_to_log(plan: Plan, version: StoreVersion, log: logging.Logger) -> None:
     facts, data_dir = plan.facts, plan.facts.data_dir
     stored_id = parse_id(version.read_note(ID_KEY))
-    is_other_store = stored_id and plan.action not in (Action.OPEN, Action.MOVE)  # a new store has no ID yet
+    is_other_store = stored_id and not plan.keeps_store  # a new store has no ID yet
     if is_other_store or read_id_file(data_dir.id_file) != facts.log.id_file:
         raise _changed(facts)
     # A restore that was copied over a directory leaves the old file beside its own log.
     known = IdFile() if facts.log.is_just_restored and plan.action == Action.IMPORT else facts.log.id_file
     digest = known.import_digest
-    is_own_import = plan.action == Action.IMPORT or facts.is_old_layout or facts.is_import_of_log
+    # The start that imported the store may have ended before this point.
+    is_untied = plan.keeps_store and not (stored_id or digest or known.began_empty)
+    is_own_import = plan.action == Action.IMPORT or is_untied or facts.is_import_of_log
     if is_own_import and data_dir.imported_db.exists():
         with suppress(StorageError):
             digest = digest_of_file(data_dir.imported_db)

@@ -6,7 +6,7 @@
     the log is corrupt, or is missing beside signs of data      is refused
     the database is corrupt                                     is refused
     the database or a .snap is beyond the end of the log        is refused
-    the log continues the database                              opens, moves or imports it
+    the log continues the database                              opens or imports it
     the log continues a received snapshot or its own import     installs that file
     there is no database, and the log has all writes            creates an empty store, and replays the log
     otherwise                                                   is refused
@@ -116,9 +116,9 @@ def _log_behind(facts: Facts) -> StartRefusal | None:
     if database.index > log.last_index + (BACKUP_LAG_ENTRIES_MAX if log.is_v2_backup else 0):
         cause = f"the store has applied index {database.index}, {end}: the log is an old copy, or has lost its end"
         return _refuse(facts, Reason.LOG_BEHIND, cause + (advise_on_copied_store(facts) if database.is_bolt else ""))
-    # In a larger cluster, a crash leaves such a file of the leader's. Earlier releases have served beside one.
+    # In a larger cluster, a crash leaves such a file of the leader's.
     is_own = len(later.conf_state.voters) == 1 and not later.conf_state.learners
-    if is_own and later.index > log.last_index and not (log.is_just_restored or facts.is_old_layout):
+    if is_own and later.index > log.last_index and not log.is_just_restored:
         return StartRefusal(
             Reason.LOG_BEHIND,
             f"{facts.data_dir.snap} has a snapshot of index {later.index}, {end}",
@@ -132,9 +132,7 @@ def _choose_source(facts: Facts) -> tuple[Action, DatabaseFacts] | None:
     database, log, received, imported = facts.database, facts.log, facts.received, facts.imported
     needed = max(log.start.index, log.restore_index, int(log.id_file.has_unlogged_data))
     if database.is_intact and database.index >= needed:
-        if database.is_bolt:
-            return Action.IMPORT, database
-        return Action.MOVE if facts.is_old_layout else Action.OPEN, database
+        return Action.IMPORT if database.is_bolt else Action.OPEN, database
     if received and received.is_intact:
         return Action.INSTALL, received
     # An imported database may have had keys before the log began, and not every such restore leaves a sign.

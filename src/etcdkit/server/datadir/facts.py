@@ -181,5 +181,7 @@ class Facts:
     repair: RepairFacts = field(default_factory=RepairFacts)
 
     @property
-    def is_old_layout(self) -> bool:
-        return self.database.path != self.data_dir.db
+    def needs_upgrade(self) -> bool:
+        """Whether the database is an intact store that no member may serve yet (server.upgrade)."""
+        store = self.database
+        return store.is_intact and not store.is_bolt and not (store.has_checksums and store.path == self.data_dir.db)

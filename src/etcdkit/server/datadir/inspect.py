@@ -21,6 +21,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.datadir.store_id import digest_of_file, parse_id, read_id_file
 from etcdkit.server.upgrade import old_layout
+from etcdkit.server.upgrade.old_store import OldStoreReader
 from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import StoreReader
@@ -34,6 +35,8 @@ from etcdkit.storage.wal import WalSnapshot, valid_snapshot_entries
 from etcdkit.storage.wal.files import storage_errors
 from etcdkit.storage.wal.names import list_segments
 from etcdkit.storage.wal.reader import read_unlocked
+
+DatabaseReader = StoreReader | OldStoreReader | BoltReader
 
 _CLUSTER_BUCKETS: Final = (buckets.META, buckets.CLUSTER, buckets.MEMBERS, buckets.MEMBERS_REMOVED)
 
@@ -57,12 +60,12 @@ def inspect(
             facts.fingerprint, facts.store_file = data_dir.fingerprint(), find_store_file(data_dir)
             with _noting_fault(facts.log), progress.step("reading the WAL"):
                 _read_log(data_dir, facts.log, progress)
-            facts.database, facts.second = _find_databases(data_dir, facts.log)
+            facts.database, facts.second = old_layout.choose_database(data_dir, _read_file(data_dir.db), facts.log)
             if open_stores:
                 if data_dir.crash_mark.exists():
                     _check_after_crash(facts.database)
-                # After the move, the earlier release cannot open the store, so all checks come first.
-                read_store(facts.database, verify=verify or facts.is_old_layout)
+                # After the upgrade, the earlier release cannot open the store, so all checks come first.
+                read_store(facts.database, verify=verify or facts.needs_upgrade)
                 _find_received(facts)
             _find_imported(facts)
             _read_other_files(facts)
@@ -75,23 +78,21 @@ def inspect(
     return facts
 
 
-def open_reader(database: DatabaseFacts) -> StoreReader | BoltReader:
-    if database.is_bolt:
-        return BoltReader(database.path)
-    return StoreReader(database.path, has_checksums=database.has_checksums)
+def open_reader(database: DatabaseFacts) -> DatabaseReader:
+    return BoltReader(database.path) if database.is_bolt else _open_store(database)
+
+
+def _open_store(database: DatabaseFacts) -> StoreReader | OldStoreReader:
+    return StoreReader(database.path) if database.has_checksums else OldStoreReader(database.path)
 
 
 def read_store(database: DatabaseFacts, *, verify: bool = False) -> None:
     """Add what only LMDB can read to the facts of a store."""
     if database.is_intact and not database.is_bolt:
-        with _noting_fault(database), StoreReader(database.path, has_checksums=database.has_checksums) as reader:
+        with _noting_fault(database), _open_store(database) as reader:
             _read_content(database, reader)
-            if verify and database.has_checksums:
+            if verify:
                 reader.verify()
-            elif verify:
-                for items in reader.iterate(buckets.NAMES[buckets.KEY]):
-                    for _, stored in items:
-                        KeyValue.FromString(stored)
 
 
 def find_store_file(data_dir: DataDir) -> Path | None:
@@ -123,7 +124,10 @@ def _check_after_crash(database: DatabaseFacts) -> None:
 
     if database.is_intact and not database.is_bolt:
         with _noting_fault(database):
-            read_in_child(database.path, has_checksums=database.has_checksums)
+            if database.has_checksums:
+                read_in_child(database.path)
+            else:
+                read_in_child(database.path, OldStoreReader.__module__)
 
 
 def _read_log(data_dir: DataDir, log: LogFacts, progress: StartProgress) -> None:
@@ -150,20 +154,6 @@ def _read_log(data_dir: DataDir, log: LogFacts, progress: StartProgress) -> None
     log.state, log.hard_state, log.entries = State.INTACT, contents.hard_state, contents.entries
 
 
-def _find_databases(data_dir: DataDir, log: LogFacts) -> tuple[DatabaseFacts, DatabaseFacts | None]:
-    """Return the member's database, and a second one that it does not clearly replace."""
-    db, old = _read_file(data_dir.db), old_layout.find_store(data_dir)
-    if old is None:
-        return db, None
-    if db.state == State.ABSENT or not db.path.exists():
-        return old, None
-    if db.is_bolt:
-        is_new = bool(old.store_id) or log.is_just_restored  # early releases left the file there after its import
-    else:
-        is_new = not old.is_intact or db.path.samefile(old.path)  # only the cleanup after the move is left
-    return (db, None) if is_new else (old, db)
-
-
 def _read_file(path: Path) -> DatabaseFacts:
     """Read a bbolt file, or the ID of a store."""
     database = DatabaseFacts(path=path)
@@ -188,7 +178,7 @@ def _read_file(path: Path) -> DatabaseFacts:
     return database
 
 
-def _read_content(database: DatabaseFacts, reader: StoreReader | BoltReader) -> None:
+def _read_content(database: DatabaseFacts, reader: DatabaseReader) -> None:
     found = database.cluster_records
     for bucket in _CLUSTER_BUCKETS:
         found[bucket] = {key: value for items in reader.iterate(buckets.NAMES[bucket]) for key, value in items}

@@ -16,7 +16,7 @@ from etcdkit.storage.rescue_command import rescue_command
 
 def find_mismatch(facts: Facts) -> StartRefusal | None:
     rows = (
-        _two_databases,
+        find_two_databases,
         _other_cluster,
         _other_id,
         _restore_beside_old_log,
@@ -30,7 +30,7 @@ def find_mismatch(facts: Facts) -> StartRefusal | None:
     advice = "Check --data-dir, --wal-dir and their volumes first"
     if _other_id(facts):
         advice += advise_on_copied_store(facts)
-    if facts.database.is_intact and not _two_databases(facts):  # of two, it may be the outdated one
+    if facts.database.is_intact and not find_two_databases(facts):  # of two, it may be the outdated one
         command = rescue_command(facts.data_dir.path, database=facts.database.path)
         advice += ". If the cluster has a quorum, replace this member"
         advice += f". Otherwise, to make a new cluster from that database alone, run: {command}"
@@ -40,13 +40,13 @@ def find_mismatch(facts: Facts) -> StartRefusal | None:
 def advise_on_copied_store(facts: Facts) -> str:
     """Nothing in a store proves that it is a peer's: a cluster that is made again has the same IDs."""
     db = facts.data_dir.db
-    if facts.is_old_layout or not facts.log.store_id or len(facts.log.find_member_ids()) < 2:
+    if facts.database.path != db or not facts.log.store_id or len(facts.log.find_member_ids()) < 2:
         return ""
     command = shlex.join(["mv", str(db), f"{db}.copied"])
     return f". If that file is a copy of a peer's, run `{command}` and start again: the member then repairs itself"
 
 
-def _two_databases(facts: Facts) -> str | None:
+def find_two_databases(facts: Facts) -> str | None:
     store, second = facts.database, facts.second
     if second is None or not store.is_intact or (second.is_bolt and second.index <= store.index):
         return None

@@ -8,14 +8,18 @@ from pathlib import Path
 
 from etcdkit.base.disk.folders import inheriting_owner, keeping_owner
 from etcdkit.base.invariant import StorageError
+from etcdkit.base.log import silent_logger
 from etcdkit.server.datadir.decide import decide, decide_by_files
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts, State
-from etcdkit.server.datadir.inspect import inspect
+from etcdkit.server.datadir.inspect import DatabaseReader, inspect
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.mismatch import find_mismatch
 from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.repairs import Repair, find_barred_store
 from etcdkit.server.upgrade import old_layout
+from etcdkit.server.upgrade.old_store import OldStoreReader
+from etcdkit.server.upgrade.steps import upgrade
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import is_lmdb
@@ -67,15 +71,21 @@ def get_database(facts: Facts) -> DatabaseFacts:
 def get_database_to_rewrite(data_dir: DataDir) -> DatabaseFacts:
     """For commands that keep all keys as they are. They have no --wal-dir, and `member/wal` may be an unused log."""
     facts = inspect(data_dir)
+    if facts.needs_upgrade:
+        raise find_mismatch(facts) or StorageError(f"{data_dir.path} has changed since its upgrade; try again")
     return facts.database if facts.database.is_intact else get_database(facts)
 
 
 @contextmanager
 def rewriting_database(data_dir: DataDir) -> Iterator[None]:
-    """Guard a command that changes the database: no member starts meanwhile, and root leaves no file of its own."""
-    old = old_layout.find_store(data_dir)
+    """Guard a command that changes the database: no member starts meanwhile, and root leaves no file of its own.
+
+    The directory is upgraded first.
+    """
+    upgrade(data_dir, silent_logger(), is_log_known=False)
+    file = data_dir.db
     with data_dir.lock(with_db=False), ExitStack() as stack:
-        for file in filter(Path.exists, (data_dir.db, old.path) if old else (data_dir.db,)):
+        if file.exists():
             target = file.parent / file.readlink() if file.is_symlink() else file
             folder = target.parent.resolve()
             # A link could point at any of root's folders. So outside `member`, only these files change their owner.
@@ -85,15 +95,16 @@ def rewriting_database(data_dir: DataDir) -> Iterator[None]:
         yield
 
 
-def open_file(path: Path) -> StoreReader | BoltReader:
+def open_file(path: Path) -> DatabaseReader:
     """Open a snapshot, or a copy of a member's `db`. Raise StorageError."""
     from etcdkit.storage.backend.salvage.verified_salvage import read_verified  # a member's start does not need it
 
     if not is_lmdb(path):
         return BoltReader(path)
-    has_checksums = old_layout.has_checksums(path)
+    if not old_layout.has_checksums(path):
+        return OldStoreReader(path)
     # A torn copy has pages of several commits, on which LMDB may crash.
     with closing(StoreFolder(path, readonly=True)), closing(PageFile(path)) as file:
-        if has_checksums and not (file.roots and read_verified(file, file.roots[0], lambda *item: None).is_whole):
+        if not (file.roots and read_verified(file, file.roots[0], lambda *item: None).is_whole):
             raise StoreDamaged(path, "records do not match their checksums, as in a copy made while the member ran")
-        return StoreReader(path, has_checksums=has_checksums)
+        return StoreReader(path)

@@ -12,7 +12,6 @@ from etcdkit.storage.wal.stored_entries import StoredEntries
 
 class Action(StrEnum):
     OPEN = "open"
-    MOVE = "move"  # the store of an earlier release, to `snap/db`
     IMPORT = "import"  # `snap/db`, which is a bbolt file
     INSTALL = "install"  # another file, in place of `snap/db`
     CREATE = "create"
@@ -32,7 +31,7 @@ class Plan:
 
     @property
     def keeps_store(self) -> bool:
-        return self.action in (Action.OPEN, Action.MOVE)
+        return self.action == Action.OPEN
 
     @property
     def is_rebuild(self) -> bool:
@@ -50,7 +49,7 @@ class Plan:
         log = self.facts.log
         if not log.is_intact:
             return self.source.is_intact and self.source.index > 0
-        is_first_start = self.action != Action.OPEN or not log.store_id
+        is_first_start = self.action != Action.OPEN or not log.store_id or not self.source.store_id
         if not is_first_start:
             return False
         # An entry adds at most one revision. This shows a restore even if upstream has written to it since.

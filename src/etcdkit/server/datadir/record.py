@@ -1,11 +1,10 @@
 """What a member has learned about its own files, for its next start. These files are in `member/`:
 
-    self-repair.json            the guards. Release 0.5.0 rejects any other field there
-    self-repair-details.json    a version, and all newer fields. Without them, each guard holds in its strictest form
-    accept-store                created by an operator: the store needs no witness
-    allow-repairs               created by an operator: the daily limit starts anew
+    self-repair.json    the record. A field that is missing leaves its guard in the strictest form
+    accept-store        created by an operator: the store needs no witness
+    allow-repairs       created by an operator: the daily limit starts anew
 
-Unknown fields are kept. The version rises only if a known detail changes its meaning; such details are not used.
+Unknown fields are kept. So a field must never change its meaning.
 """
 
 from __future__ import annotations
@@ -23,15 +22,10 @@ from etcdkit.state.members.roster import Roster
 from etcdkit.storage.wal.files import storage_errors
 
 FILE_NAME: Final = "self-repair.json"
-VERSION: Final = 1
 # A disk that needs more is failing, and each repair costs a peer a copy of its store.
 DAILY_REPAIRS_MAX: Final = 3
 DAY_SECONDS: Final = 24 * 3600
-_ID_LISTS: Final = ("member_ids", "voter_ids", "learner_ids")
-_DETAILS: Final = ("lost_index", "origin_id", "donor_id", "is_rebuilding", "members_index", *_ID_LISTS)
-_LISTS: Final = ("repair_times", *_ID_LISTS)
-# Release 0.5.0 does not write it. So guards without it were changed after a rollback, and the details are out of date.
-_ENDING: Final = b"\n"
+_LISTS: Final = ("repair_times", "member_ids", "voter_ids", "learner_ids")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,7 +42,7 @@ class RepairRecord:
     is_rebuilding: bool = False  # the store is being made from the log
     member_ids: tuple[int, ...] = ()  # for that: all that the cluster has ever accepted
     members_index: int = 0  # up to this entry
-    voter_ids: tuple[int, ...] = ()  # at that entry; release 0.6.0 records no roles
+    voter_ids: tuple[int, ...] = ()  # at that entry; empty if the roles are unknown
     learner_ids: tuple[int, ...] = ()
     repairs_total: int = 0
     repair_times: tuple[int, ...] = ()  # Unix seconds of the last DAILY_REPAIRS_MAX repairs
@@ -91,7 +85,7 @@ class RepairRecord:
         return replace(self.with_roster(Roster()), is_rebuilding=False)
 
 
-_GUARDS: Final = frozenset(asdict(RepairRecord())).difference(_DETAILS)
+_FIELDS: Final = frozenset(asdict(RepairRecord()))
 
 
 class RecordFile:
@@ -99,26 +93,20 @@ class RecordFile:
 
     def __init__(self, member_path: Path) -> None:
         self.path = member_path / FILE_NAME
-        self.details_path = member_path / "self-repair-details.json"
         self.accept_mark = member_path / "accept-store"
         self.allow_mark = member_path / "allow-repairs"
         self.accept_command = shlex.join(["touch", str(self.accept_mark)])
 
     def load(self) -> RepairRecord:
-        guards, details = self._read()
-        return RepairRecord(**_take_fields(guards, _GUARDS), **_take_fields(details, _DETAILS))
+        return RepairRecord(**take_fields(self.read_fields(), _FIELDS))
 
     def save(self, record: RepairRecord) -> None:
         if record == self.load():
             return
-        guards, details = self._read()
-        for name, value in asdict(record).items():
-            (guards if name in _GUARDS else details)[name] = value
+        fields = self.read_fields() | asdict(record)
         with storage_errors(f"cannot write {self.path}"):
             self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            # The details come first, so that a new guard never stands beside those of an earlier one.
-            write_atomically(self.details_path, json.dumps({**details, "version": VERSION}).encode())
-            write_atomically(self.path, json.dumps(guards).encode() + _ENDING)
+            write_atomically(self.path, encode_fields(fields))
             sync_directory(self.path.parent.parent)
 
     def update(self, **changes: Any) -> None:
@@ -143,37 +131,32 @@ class RecordFile:
             f"to allow more repairs, run `touch {shlex.quote(str(self.allow_mark))}`"
         )
 
-    def _read(self) -> tuple[dict[str, Any], dict[str, Any]]:
+    def read_fields(self) -> dict[str, Any]:
+        """Return all fields, also the unknown ones; none if there is no file."""
         try:
-            content = self.path.read_bytes()
-            guards = _parse_guards(content)
+            return _parse(self.path.read_bytes())
         except (FileNotFoundError, NotADirectoryError):
-            return {}, {}
+            return {}
         except (OSError, ValueError, TypeError) as error:
             raise StorageError(
                 f"cannot read {self.path} ({error}), so this member does not know whether it has lost log entries. "
                 "Delete the file while all other members are healthy"
             ) from None
-        return guards, self._read_details() if content.endswith(_ENDING) else {}
-
-    def _read_details(self) -> dict[str, Any]:
-        try:
-            details = {**json.loads(self.details_path.read_bytes())}
-            _take_fields(details, _DETAILS)
-        except (OSError, ValueError, TypeError):
-            return {}
-        return details if details.get("version") == VERSION else {}
 
 
-def _parse_guards(content: bytes) -> dict[str, Any]:
-    guards = {**json.loads(content)}
-    if guards.keys() - _GUARDS and _GUARDS - guards.keys():
+def encode_fields(fields: dict[str, Any]) -> bytes:
+    return json.dumps(fields).encode() + b"\n"
+
+
+def _parse(content: bytes) -> dict[str, Any]:
+    fields = {**json.loads(content)}
+    if fields.keys() - _FIELDS and _FIELDS - fields.keys():
         raise ValueError("one field is unknown and another is missing, so a name may be corrupt")
-    _take_fields(guards, _GUARDS)
-    return guards
+    take_fields(fields, _FIELDS)
+    return fields
 
 
-def _take_fields(content: dict[str, Any], names: Iterable[str]) -> dict[str, Any]:
+def take_fields(content: dict[str, Any], names: Iterable[str]) -> dict[str, Any]:
     """Raise ValueError or TypeError."""
     found = {}
     for name in content.keys() & names:

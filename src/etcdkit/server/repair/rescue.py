@@ -32,7 +32,7 @@ from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.raft_values import Entry
 from etcdkit.pb.rpc_pb2 import CORRUPT, AlarmMember
 from etcdkit.server.datadir.decide import refuse_lost_link
-from etcdkit.server.datadir.inspect import open_reader
+from etcdkit.server.datadir.inspect import DatabaseReader, open_reader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.logged_versions import find_versions
 from etcdkit.server.datadir.repairs import describe_guards
@@ -55,7 +55,6 @@ from etcdkit.state.v2store.user_content import remove_user_content
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.store_version import STORE_FILE
-from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, records
 
 # A database of binary values may have thousands of suspects.
@@ -71,7 +70,7 @@ _SUSPECT_FINDINGS: Final[dict[Level, type[findings.SuspectValue]]] = {
 class Rescued:
     """The state of the member, as far as it is left."""
 
-    database: StoreReader | BoltReader
+    database: DatabaseReader
     v2store: V2Store
     findings: list[RescueFinding] = field(default_factory=list)
     version: str = ""  # the last cluster version; "" if none is left
@@ -140,13 +139,13 @@ class _Work:
 
     # -- the database
 
-    def open_database(self) -> StoreReader | BoltReader:
+    def open_database(self) -> DatabaseReader:
         """Return the database: that of the member if it has everything, else one that is built."""
         member, state = self._member, self._base.state
         later = self._log.entries_after(state.index)
         is_newest = state.is_openable and state.is_whole and state is member.candidates[0].state
         is_current = is_newest and (later or not state.unfinished)
-        database: StoreReader | BoltReader | None = None
+        database: DatabaseReader | None = None
         if is_current and state.name == str(member.facts.database.path) and not any(map(changes_database, later)):
             try:
                 database = self._open_verified()
@@ -164,18 +163,18 @@ class _Work:
             self.found.append(findings.CorruptAlarm())
         return database
 
-    def _open_verified(self) -> StoreReader | BoltReader:
+    def _open_verified(self) -> DatabaseReader:
         with ExitStack() as stack:
             database = open_reader(self._member.facts.database)
             stack.callback(database.close)
-            if isinstance(database, StoreReader):
+            if isinstance(database, StoreReader):  # the others have no checksums
                 database.verify()
             stack.pop_all()
         return database
 
     # -- the v2 store
 
-    def read_v2(self, database: StoreReader | BoltReader) -> V2Store:
+    def read_v2(self, database: DatabaseReader) -> V2Store:
         """Return the v2 store: the newest snapshot, and the entries after it."""
         member = self._member
         # Also one that the log does not record: a snapshot has committed entries only, and the record may be lost.
@@ -213,7 +212,7 @@ class _Work:
         self._name_other_voters(v2.voter_ids if exact >= member.end else v2.voter_ids | members)
         return v2.store
 
-    def _find_version(self, database: StoreReader | BoltReader, snapshot_index: int, of_v2: str) -> str:
+    def _find_version(self, database: DatabaseReader, snapshot_index: int, of_v2: str) -> str:
         """Return the last cluster version in the log, else that of the database or the v2 store, whichever is newer."""
         index = self._base.state.index
         later = find_versions(self._log.verified_after(max(index, snapshot_index)))
@@ -288,12 +287,12 @@ class _Work:
         yield from map(findings.RepairGuard, describe_guards(member.facts))
 
 
-def _read_items(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> list[tuple[bytes, bytes]]:
+def _read_items(database: DatabaseReader, bucket: buckets.Bucket) -> list[tuple[bytes, bytes]]:
     name = buckets.NAMES[bucket]
     return [item for items in database.iterate(name) for item in items] if name in database.bucket_names() else []
 
 
-def _read_keys(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> list[bytes]:
+def _read_keys(database: DatabaseReader, bucket: buckets.Bucket) -> list[bytes]:
     return [key for key, _ in _read_items(database, bucket)]
 
 

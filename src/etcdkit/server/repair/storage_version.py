@@ -109,7 +109,7 @@ def write_version(database: DatabaseFacts, target: Version) -> None:
 
 
 def _change_store(database: DatabaseFacts, value: bytes | None) -> None:
-    backend = Backend.open(StoreFolder(database.path, has_checksums=database.has_checksums))
+    backend = Backend.open(StoreFolder(database.path))
     try:
         if value is None:
             backend.delete(buckets.META, meta.STORAGE_VERSION)

@@ -19,7 +19,7 @@ class ExportStream:
     ) -> None:
         """`is_native` asks for the store's own format instead of bbolt. Raise OSError."""
         self._backend = backend
-        self.is_native = is_native and backend.has_checksums
+        self.is_native = is_native
         self.job = backend.start_export(on_decided, self.is_native)
         self.size = 0
 

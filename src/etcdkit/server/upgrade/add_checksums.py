@@ -1,4 +1,4 @@
-"""Adds checksums to the store of an earlier release: schema 1 becomes schema 2.
+"""Step 3: adds checksums to a store of release 0.3.0 or earlier. Schema 1 becomes schema 2.
 
     begin with the checksums of an empty store -> add those of the next records, and commit -> ... -> remove the marker
 
@@ -6,25 +6,29 @@ Rules
   * No record is changed or moved. Until `db.no-checksums` is removed, this is a valid store of schema 1.
   * An interrupted migration resumes after its last commit. If anything else has written to the store since, it begins
     again.
-  * Without room on the disk the store keeps schema 1, and the member runs without checksums until its next start.
 """
 
 from __future__ import annotations
 
 import logging
 import time
-from contextlib import suppress
+from contextlib import closing
 from itertools import pairwise
+from pathlib import Path
 from typing import Any, Final
 
-import lmdb
-
-from etcdkit.base.disk.space import check_room, reserve_for
-from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.disk.files import sync_directory
+from etcdkit.base.log import log_info
+from etcdkit.server.datadir.facts import Facts
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.upgrade import old_layout
+from etcdkit.server.upgrade.old_store import OldStoreReader, open_environment
 from etcdkit.storage.backend.checksums.blocks import DATABASE, MIGRATED_KEY, MIGRATION_KEY, items_of_empty_store
 from etcdkit.storage.backend.checksums.checksum_writer import ChecksumWriter
 from etcdkit.storage.backend.chunks import take_chunk
-from etcdkit.storage.backend.damage import LMDB_DAMAGE
+from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
+from etcdkit.storage.backend.map_size import MAP_BYTES
+from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.reader import CHUNK_ITEMS
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.schema import buckets, meta
@@ -37,27 +41,44 @@ PROGRESS_SECONDS: Final = 2.0
 RECORD_BYTES: Final = 8
 
 
-def add_checksums(store: StoreFolder, version: StoreVersion, log: logging.Logger) -> None:
-    """Migrate the current version, if the disk has room. Raise StorageError or OSError."""
-    try:
-        _migrate(version, log)
-    except LMDB_DAMAGE as error:
-        raise version.damaged(str(error)) from error
-    except (lmdb.Error, OSError) as error:  # LMDB reports a full disk in several ways
-        _give_up(version)
-        log_warn(
-            log,
-            "cannot add checksums to the store; corruption is not detected until a restart with more free disk space",
-            path=str(version.path),
-            error=str(error),
-        )
-        return
-    store.require_checksums()
-    log_info(log, "added checksums to the store", path=str(version.path))
+def is_due(data_dir: DataDir) -> bool:
+    return not old_layout.has_checksums(data_dir.db)
+
+
+def count_bytes(reader: OldStoreReader) -> int:
+    """Return the room that this step needs."""
+    return max(0, reader.count_records() * RECORD_BYTES - reader.checksum_bytes())
+
+
+def run(facts: Facts, log: logging.Logger) -> None:
+    db = facts.data_dir.db
+    if is_lmdb(db):
+        add_checksums(db, log)
+    else:  # a repair or a restore has taken that store away, and the next one has checksums
+        _remove_marker(db)
+
+
+def add_checksums(db: Path, log: logging.Logger) -> None:
+    """Raise StorageError, OSError or lmdb.Error."""
+    with closing(StoreFolder(db)) as store:
+        store.check_current()
+        try:
+            with open_environment(store.path, readonly=False) as environment:
+                environment.open_db(DATABASE)
+            with closing(StoreVersion(store.path, map_size=MAP_BYTES)) as version:
+                _migrate(version, log)
+        except LMDB_DAMAGE as error:
+            raise StoreDamaged(store.path, str(error)) from error
+        _remove_marker(db)
+    log_info(log, "added checksums to the store", path=str(db))
+
+
+def _remove_marker(db: Path) -> None:
+    old_layout.marker_of(db).unlink()
+    sync_directory(db.parent)
 
 
 def _migrate(version: StoreVersion, log: logging.Logger) -> None:
-    version.checksums_db = version.env.open_db(DATABASE)
     with version.env.begin(write=True) as txn:
         if txn.get(MIGRATION_KEY, db=version.checksums_db) != _name_step(version, txn, txn.id() - 1):
             txn.drop(version.checksums_db, delete=False)
@@ -67,8 +88,6 @@ def _migrate(version: StoreVersion, log: logging.Logger) -> None:
             txn.put(MIGRATED_KEY, cursor.key() if cursor.last() else b"", db=version.checksums_db)
         count = sum(txn.stat(db)["entries"] for db in version.dbs)
         done = sum(total.count for total in ChecksumWriter(version, txn).verifier.totals)
-        needed = (count - done) * RECORD_BYTES
-        check_room(version.path, needed, reserve_bytes=reserve_for(needed))
     log_at = 0.0
     for bucket in buckets.ALL:
         while True:
@@ -123,12 +142,3 @@ def _add_records(writer: ChecksumWriter, bucket: Bucket, cursor: Any) -> int:
 def _name_step(version: StoreVersion, txn: Any, transaction: int) -> bytes:
     """A defragmentation restarts LMDB's numbers, so the name also has the applied index."""
     return b"%d at %b" % (transaction, txn.get(meta.CONSISTENT_INDEX, b"", version.dbs[buckets.META]))
-
-
-def _give_up(version: StoreVersion) -> None:
-    """Free the pages of the unfinished checksums: the member needs them for its own commits."""
-    db, version.checksums_db = version.checksums_db, None
-    version.expected_totals.clear()
-    if db is not None:
-        with suppress(lmdb.Error), version.env.begin(write=True) as txn:
-            txn.drop(db, delete=False)

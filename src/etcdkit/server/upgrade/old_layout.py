@@ -1,12 +1,11 @@
-"""The layout of releases before 0.5, and the move from it. No other module knows these names.
+"""The files of earlier releases, and how they are recognised. No other module knows these names.
 
-    member/store/current           JSON: the NUMBER in use (`generation`), and its schema: 1 has no checksums
-    member/store/NUMBER/data.mdb   the store; unfinished while a file `building` is beside it
-    member/store/marked            0.4: the store's ID. `snap/db` was gone when it was written, so such a file is new
-    member/snap/keys-are-in-store  0.4: that ID again
-    member/replaced-*/             a data directory with a store whose `snap` a script had replaced
-
-The move is one rename. Before it, the earlier release still opens the directory; after it, `clean_up` can be repeated.
+member/store/current           JSON: the NUMBER in use (`generation`), and its schema: 1 has no checksums
+member/store/NUMBER/data.mdb   the store; unfinished while a file `building` is beside it
+member/store/marked            0.4: the store's ID. `snap/db` was gone when it was written, so such a file is new
+member/snap/keys-are-in-store  0.4: that ID again
+member/replaced-*/             a data directory with a store whose `snap` a script had replaced
+member/snap/db.no-checksums    says that `db` has none yet. Before 0.5, the pointer says that
 """
 
 from __future__ import annotations
@@ -22,10 +21,11 @@ from typing import Final
 
 from etcdkit.base.disk.files import sync_directory
 from etcdkit.base.invariant import TooNew
-from etcdkit.server.datadir.facts import DatabaseFacts, State
+from etcdkit.server.datadir.facts import DatabaseFacts, LogFacts, State
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import is_same_id, read_id_file
-from etcdkit.storage.backend.store_version import check_schema, expects_checksums, mark_without_checksums
+from etcdkit.storage.backend.pages.file_format import read_format
+from etcdkit.storage.backend.store_version import check_schema
 from etcdkit.storage.wal.files import make_directory, storage_errors
 
 _STORE: Final = "store"
@@ -34,6 +34,24 @@ _POINTER: Final = "current"
 _STORE_MARK: Final = "marked"
 _SNAP_MARK: Final = "keys-are-in-store"
 _SCHEMA_WITHOUT_CHECKSUMS: Final = 1
+# Early releases took py-lmdb's default, which may be this file format of LMDB 1.0.
+LMDB_1_FORMAT: Final = 3
+
+
+def choose_database(data_dir: DataDir, db: DatabaseFacts, log: LogFacts) -> tuple[DatabaseFacts, DatabaseFacts | None]:
+    """Return the member's database, `db` or an old store, and a second one that it does not clearly replace."""
+    old = find_store(data_dir)
+    if old is None:
+        if db.is_intact and not db.is_bolt:  # an offline command may have moved it
+            db.store_id = db.store_id or _read_id(folder_of(data_dir))
+        return db, None
+    if db.state == State.ABSENT or not db.path.exists():
+        return old, None
+    if db.is_bolt:
+        is_new = bool(old.store_id) or log.is_just_restored  # early releases left the file there after its import
+    else:
+        is_new = not old.is_intact or db.path.samefile(old.path)  # only the cleanup after the move is left
+    return (db, None) if is_new else (old, db)
 
 
 def find_store(data_dir: DataDir) -> DatabaseFacts | None:
@@ -52,8 +70,23 @@ def find_store(data_dir: DataDir) -> DatabaseFacts | None:
     except ValueError as error:
         store.state, store.error = State.CORRUPT, f"{folder / _POINTER} is corrupt: {error}"
         return store if files else None
-    store.state, store.has_checksums = State.INTACT, schema != _SCHEMA_WITHOUT_CHECKSUMS
+    store.state, store.has_checksums = State.INTACT, has_checksums(store.path)
     return store
+
+
+def folder_of(data_dir: DataDir) -> Path:
+    return data_dir.member / _STORE
+
+
+def linked_store_of(data_dir: DataDir) -> Path:
+    """Return where the store stays if `member/store` is another file system than `snap`."""
+    return data_dir.member.resolve() / _STORE / data_dir.db.name
+
+
+def has_marks(data_dir: DataDir) -> bool:
+    """Return whether one of the small files is there. They outlast the move, until `clean_up`."""
+    folder = folder_of(data_dir)
+    return any(map(os.path.exists, (folder / _POINTER, folder / _STORE_MARK, data_dir.snap / _SNAP_MARK)))
 
 
 def is_expected(data_dir: DataDir) -> bool:
@@ -63,18 +96,33 @@ def is_expected(data_dir: DataDir) -> bool:
 
 def find_unlinked_store(data_dir: DataDir) -> Path | None:
     """If the link `snap/db` to a store on another file system is gone, return its target, relative to `snap`."""
-    file = data_dir.member.resolve() / _STORE / data_dir.db.name
+    file = linked_store_of(data_dir)
     if os.path.lexists(data_dir.db) or not file.exists():
         return None
     return Path(os.path.relpath(file, data_dir.snap.resolve()))
 
 
 def has_checksums(file: Path) -> bool:
-    """Return whether a store in either layout must have checksums."""
+    """Return whether a store in either layout must have checksums.
+
+    Its records never decide that: corruption must not turn the verification off.
+    """
+    if read_format(file) == LMDB_1_FORMAT:
+        return False
     if file.name == _DATA:
         with suppress(ValueError):
             return _read_pointer(file.parent.parent)[0] != _SCHEMA_WITHOUT_CHECKSUMS
-    return expects_checksums(file)
+    return not os.path.exists(marker_of(file))
+
+
+def marker_of(file: Path) -> Path:
+    return Path(f"{file}.no-checksums")
+
+
+def mark_without_checksums(file: Path) -> None:
+    if not marker_of(file).exists():
+        marker_of(file).touch(mode=0o600)
+    sync_directory(file.parent)
 
 
 def is_import_of(data_dir: DataDir, store_id: bytes) -> bool:
@@ -82,31 +130,9 @@ def is_import_of(data_dir: DataDir, store_id: bytes) -> bool:
     return is_same_id(read_id_file(data_dir.snap / _SNAP_MARK).store_id, store_id)
 
 
-def move_store(data_dir: DataDir, store: DatabaseFacts) -> None:
-    """Make the store `snap/db`. Raise OSError."""
-    folder = store.path.parent.parent
-    if folder != data_dir.member / _STORE:
-        retire_store(data_dir)
-    if not store.has_checksums:
-        mark_without_checksums(data_dir.db)
-    try:
-        store.path.rename(data_dir.db)
-    except OSError as error:
-        if error.errno != errno.EXDEV:
-            raise
-        # The link leads nowhere until the rename. It is relative, because a container may mount the directory anywhere.
-        data_dir.db.unlink(missing_ok=True)
-        target = folder.parent.resolve() / _STORE / data_dir.db.name
-        data_dir.db.symlink_to(os.path.relpath(target, data_dir.snap.resolve()))
-        sync_directory(data_dir.snap)
-        store.path.rename(target)
-    for changed in (data_dir.snap, folder, store.path.parent):
-        sync_directory(changed)
-
-
 def retire_store(data_dir: DataDir) -> Path | None:
     """Keep a store that other data has replaced, for the rescue. Return its new data directory. Raise OSError."""
-    folder = data_dir.member / _STORE
+    folder = folder_of(data_dir)
     if not any(folder.glob(f"*/{_DATA}")):
         return None
     prefix = time.strftime("replaced-%Y%m%dT%H%M%SZ-", time.gmtime())
@@ -139,7 +165,7 @@ def clean_up(data_dir: DataDir) -> None:
     if store and store.is_intact and not store.path.samefile(data_dir.db):
         return  # its volume has just been mounted
     forget_snap(data_dir)
-    folder = data_dir.member / _STORE
+    folder = folder_of(data_dir)
     with suppress(OSError, ValueError, KeyError, TypeError):
         current = json.loads((folder / _POINTER).read_bytes())["generation"]
         for version in folder.glob("[0-9]" * 8):

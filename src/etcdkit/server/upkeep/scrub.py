@@ -23,7 +23,7 @@ BYTES_PER_SECOND: Final = 2_000_000
 
 
 class Scrub:
-    """`last_success_seconds` is a Unix time; it stays 0 if the store has no checksums."""
+    """`last_success_seconds` is a Unix time."""
 
     def __init__(
         self, environment: Environment, backend: ServerBackend, schedule: TaskSchedule, tasks: TaskOwner
@@ -33,12 +33,12 @@ class Scrub:
         self._tasks = tasks
         self._began_at = environment.loop.time()
         self._schedule = schedule
-        self.last_success_seconds = environment.wall_ns() / 1e9 if backend.has_checksums else 0.0
+        self.last_success_seconds = environment.wall_ns() / 1e9
 
     def tick(self, now: float) -> None:
         """Start a scrub if one is due."""
         is_due = now >= self._began_at + INTERVAL_SECONDS
-        if is_due and self._backend.has_checksums and not self._schedule.has(Task.SCRUB):
+        if is_due and not self._schedule.has(Task.SCRUB):
             self._began_at = now
             self._tasks.start(self._run())
 

@@ -305,11 +305,6 @@ class Backend(Layers):
             raise InvariantError("hash inside of an entry")
         return HashJob(self.open_view(), consistent_index=self._index)
 
-    @property
-    def has_checksums(self) -> bool:
-        """False if the disk had no room for the migration."""
-        return self.version.has_checksums
-
     def start_scrub(self) -> Generator[int, None, None]:
         """Begin to verify all that is committed. Each step yields the bytes that it read, or raises StorageError."""
         return scrub_steps(lambda: self._reader)

@@ -154,8 +154,7 @@ class Layers:
         value: bytes | None = self._get_stored(record, None, self._records_db)
         if value is None and (appended := self._appended.get(record)) is not None:
             return appended
-        if self._verifier is not None:
-            self._verifier.verify(buckets.KEY, record, value)
+        self._verifier.verify(buckets.KEY, record, value)
         return value
 
     def get_records(self, records: Sequence[bytes]) -> list[bytes | None]:
@@ -355,7 +354,7 @@ class Layers:
     def _renew_reader(self) -> None:
         self._reader = BackendReader(self.version)
         self._prefetcher: Prefetcher = self.version.prefetcher
-        self._verifier: Verifier | None = self._reader.verifier
+        self._verifier: Verifier = self._reader.verifier
         self._get_stored: Any = self._reader.get_stored
         self._records_db: Any = self._reader.dbs[buckets.KEY]
         self._checksum_bytes = max(self._checksum_bytes, self.version.checksum_bytes(self._reader.txn))

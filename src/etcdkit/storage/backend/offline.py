@@ -32,11 +32,11 @@ class StoreSize:
 class StoreReader:
     """Reads all buckets of a store, with the interface of `BoltReader`; a context manager. No file is changed."""
 
-    def __init__(self, file: Path, *, has_checksums: bool | None = None) -> None:
-        self._store = StoreFolder(file, readonly=True, has_checksums=has_checksums)
+    def __init__(self, file: Path) -> None:
+        self._store = StoreFolder(file, readonly=True)
         try:
             self._store.check_current()
-            self._version = StoreVersion(file, readonly=True, is_shared=False, has_checksums=self._store.has_checksums)
+            self._version = StoreVersion(file, readonly=True, is_shared=False)
             try:
                 self._reader = BackendReader(self._version)
             except BaseException:
@@ -89,13 +89,11 @@ class StoreReader:
         self.close()
 
 
-def defragment_store(
-    file: Path, on_begin: Callable[[StoreSize], None], *, has_checksums: bool | None = None
-) -> StoreSize:
+def defragment_store(file: Path, on_begin: Callable[[StoreSize], None]) -> StoreSize:
     """Defragment a store: call `on_begin` with the old size, return the new. Raise StorageError."""
     try:
         file.stat()  # a missing store is not created
-        with closing(StoreFolder(file, has_checksums=has_checksums)) as store, closing(store.open_current(0)) as old:
+        with closing(StoreFolder(file)) as store, closing(store.open_current(0)) as old:
             on_begin(_size_of(old))
             return _replace_by_copy(store, old)
     except (lmdb.Error, OSError) as error:
@@ -110,7 +108,7 @@ def _replace_by_copy(store: StoreFolder, old: StoreVersion) -> StoreSize:
         with closing(BackendReader(old)) as reader:
             write_copy(reader, path)
         verify_copy(old, path)
-        with closing(StoreVersion(path, map_size=0, has_checksums=old.has_checksums)) as copy:
+        with closing(StoreVersion(path, map_size=0)) as copy:
             store.finish_version(copy)
             return _size_of(copy)
     finally:

@@ -39,7 +39,7 @@ class BackendReader:
         self.dbs = version.dbs
         try:
             self.txn: Any = version.env.begin()
-            self.verifier = Verifier(version, self.txn) if version.has_checksums else None
+            self.verifier = Verifier(version, self.txn)
         except LMDB_DAMAGE as error:
             raise version.damaged(str(error)) from error
         except lmdb.Error as error:
@@ -51,8 +51,7 @@ class BackendReader:
         name = stored_key(key) if bucket in buckets.WITH_LONG_KEYS else key
         try:
             value: bytes | None = self.get_stored(name, None, self.dbs[bucket])
-            if self.verifier is not None:
-                self.verifier.verify(bucket, name, value)
+            self.verifier.verify(bucket, name, value)
         except LMDB_DAMAGE as error:
             raise self.version.damaged(str(error)) from error
         return value if value is None or name == key else real_item(name, value)[1]
@@ -82,13 +81,12 @@ class BackendReader:
             (buckets.NAMES[bucket], self.dbs[bucket], self.iterate_stored(bucket, b"", None, CHUNK_ITEMS))
             for bucket in buckets.ALL
         ]
-        if self.version.has_checksums:
-            databases.append((DATABASE, self.version.checksums_db, self._iterate_checksums()))
+        databases.append((DATABASE, self.version.checksums_db, self._iterate_checksums()))
         return databases
 
     def verify_steps(self, which: Iterable[Bucket] = buckets.ALL) -> Generator[bool, None, None]:
         """Read whole buckets, only to find damage. Yield True after each chunk."""
-        for bucket in which if self.verifier is not None else ():
+        for bucket in which:
             for _ in self.iterate_stored(bucket, b"", None, CHUNK_ITEMS):
                 yield True
 
@@ -115,21 +113,19 @@ class BackendReader:
 
     def _iterate_forward(self, bucket: Bucket, start: bytes, end: bytes | None, size: int) -> Iterator[list[Item]]:
         self.version.prefetcher.skip_earlier_reads()
-        verifier = None if self.verifier is None else RangeVerifier(self.verifier, bucket, start)
-        if verifier is not None and end is not None and verifier.proves_empty(end):
+        verifier = RangeVerifier(self.verifier, bucket, start)
+        if end is not None and verifier.proves_empty(end):
             return  # the next value may be large
         with self.txn.cursor(self.dbs[bucket]) as cursor:
             for chunk in self._read_chunks(cursor, bucket, start, size):
                 count = len(chunk) if end is None else bisect_left(chunk, (end,))
-                if verifier is not None:
-                    verifier.verify(chunk[: count + 1])  # the first record after the range proves where it ends
+                verifier.verify(chunk[: count + 1])  # the first record after the range proves where it ends
                 if count < len(chunk):
                     if count:
                         yield chunk[:count]
                     return
                 yield chunk
-        if verifier is not None:
-            verifier.verify_end()
+        verifier.verify_end()
 
     def _read_chunks(self, cursor: Any, bucket: Bucket, start: bytes, size: int) -> Iterator[list[Item]]:
         prefetcher, name = self.version.prefetcher, buckets.NAMES[bucket]

@@ -18,7 +18,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.compact_copy import verify_store
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.map_size import choose_map_bytes
-from etcdkit.storage.backend.pages.file_format import ENGINES, OWN_FORMAT
+from etcdkit.storage.backend.pages.file_format import OWN_ENGINE
 from etcdkit.storage.backend.reader import BackendReader, Item
 from etcdkit.storage.backend.store_version import StoreVersion, database_bytes
 from etcdkit.storage.maintenance_rules import check_copy
@@ -43,7 +43,7 @@ def write_copy(reader: BackendReader, version_path: Path) -> None:
 def verify_copy(original: StoreVersion, version_path: Path) -> None:
     """Raise StorageError unless the copy has the records of `original`. That is never StoreDamaged."""
     try:
-        copy = StoreVersion(version_path, readonly=True, is_shared=False, has_checksums=original.has_checksums)
+        copy = StoreVersion(version_path, readonly=True, is_shared=False)
         copy.expected_totals = original.expected_totals[:]
         with closing(copy), closing(BackendReader(copy)) as reader:
             verify_store(reader)
@@ -62,7 +62,7 @@ class _NewFile:
         self._env = lmdb.open(
             os.fsencode(path),
             subdir=False,
-            lib_version=ENGINES[OWN_FORMAT],
+            lib_version=OWN_ENGINE,
             map_size=choose_map_bytes(expected_bytes, 0),
             max_dbs=buckets.COUNT + 1,
             mode=0o600,

@@ -3,7 +3,6 @@
     db                 the current version; flocked while a process has it open, as upstream's file is
     db-lock            LMDB's table of readers; it has no data
     db.tmp.<random>    a version that is being built, with its own `-lock`
-    db.no-checksums    says that `db` has none yet (migration.py)
 
 An operation that replaces the whole content (defragmentation, a received snapshot, import of a bbolt file) builds a new
 version beside the current one, syncs it, and renames it over that. So a crash leaves one complete version, and the next
@@ -16,7 +15,8 @@ import fcntl
 import os
 import secrets
 import shutil
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -36,7 +36,7 @@ from etcdkit.storage.backend.map_size import (
     has_room,
     is_nearly_full,
 )
-from etcdkit.storage.backend.pages.file_format import ENGINES, OWN_FORMAT, is_lmdb, read_format
+from etcdkit.storage.backend.pages.file_format import OWN_ENGINE, OWN_FORMAT, check_format, is_lmdb, read_format
 from etcdkit.storage.backend.pages.page_check import check_pages
 from etcdkit.storage.backend.pages.page_file import PageFile
 from etcdkit.storage.backend.pages.slack import Slack
@@ -66,13 +66,11 @@ class StoreVersion:
         map_size: int = MAP_BYTES,
         readonly: bool = False,
         is_shared: bool = True,
-        has_checksums: bool = True,
         is_serving: bool = False,
     ) -> None:
         """Open `path`. Without `is_shared` no file is changed, not even LMDB's lock: nothing else may have it open.
 
-        `map_size` is a wish, see map_size.py. A reader maps only the file. `has_checksums` never comes from
-        the file itself: corruption must not turn the verification off.
+        `map_size` is a wish, see map_size.py. A reader maps only the file.
 
         A version that `is_serving` clients may be mapped for random access (prefetch.py). The others are read as a
         whole, partly by LMDB itself, so they always keep the kernel's read-ahead.
@@ -82,19 +80,16 @@ class StoreVersion:
         self.damage: StoreDamaged | None = None  # The first that any reader found. Backend.poll raises it again.
         # The totals that a new transaction may see: those of the last commit, and of the one in flight.
         self.expected_totals: list[bytes] = []
-        self.checksums_db: Any = None
-        file_format = read_format(path)
-        if file_format not in ENGINES:
-            raise TooNew(f"{path} has LMDB's file format {file_format}, which this program does not read")
+        check_format(path)
         file_bytes = path.stat().st_size if path.exists() else 0
         self._map_bytes = max(file_bytes, 1) if readonly else choose_map_bytes(file_bytes, map_size)
-        try:
+        with lmdb_errors(path):
             if not readonly:
                 _allocate_lock_file(_lock_file_of(path))
             self.env = lmdb.open(
                 os.fsencode(path),  # lmdb refuses a str with surrogate escapes
                 subdir=False,
-                lib_version=ENGINES[file_format],
+                lib_version=OWN_ENGINE,
                 map_size=self._map_bytes,
                 max_dbs=buckets.COUNT + 1,
                 max_readers=READERS_MAX,
@@ -103,47 +98,32 @@ class StoreVersion:
                 lock=is_shared,
             )
             try:
-                self._open_databases(is_new=not file_bytes, has_checksums=has_checksums)
+                self._open_databases(is_new=not file_bytes)
                 self.pages = PageFile(path)  # later, the path may name another version
                 self.slack = Slack(self.pages)
                 self.prefetcher = Prefetcher(self.pages, is_enabled=is_serving and system.IS_LINUX)
             except BaseException:
                 self.env.close()
                 raise
-        except LMDB_DAMAGE as error:
-            raise self.damaged(f"cannot open the store: {error}") from error
-        except lmdb.MemoryError as error:
-            raise StorageError(f"cannot open the store {path}: {error}: {NO_ADDRESSES_HINT}") from error
-        except lmdb.Error as error:
-            raise StorageError(f"cannot open the store {path}: {error}{mapping_hint(error)}") from error
-        except OSError as error:
-            raise StorageError(f"cannot open the store {path}: {error}") from error
 
-    def _open_databases(self, *, is_new: bool, has_checksums: bool) -> None:
-        if has_checksums:
-            self.checksums_db = self.env.open_db(DATABASE, create=is_new)
-            if is_new:
-                with self.env.begin(write=True) as txn:
-                    txn.cursor(self.checksums_db).putmulti(items_of_empty_store())
-            check_schema(self.path, decode_schema(self.read_note(SCHEMA_KEY)) or SCHEMA_VERSION)
+    def _open_databases(self, *, is_new: bool) -> None:
+        self.checksums_db: Any = self.env.open_db(DATABASE, create=is_new)
+        if is_new:
+            with self.env.begin(write=True) as txn:
+                txn.cursor(self.checksums_db).putmulti(items_of_empty_store())
+        check_schema(self.path, decode_schema(self.read_note(SCHEMA_KEY)) or SCHEMA_VERSION)
         self.dbs = tuple([self.env.open_db(name, create=is_new) for name in buckets.NAMES])
 
     def read_note(self, key: bytes) -> bytes:
         """Return a record about the store itself (blocks.py); empty if it has none."""
-        if not self.has_checksums:
-            return b""
         with self.env.begin() as txn:
             return bytes(txn.get(key, b"", self.checksums_db))
 
     def write_id(self, store_id: bytes) -> None:
-        """Commit the ID that ties the store to its log. A store without checksums has no place for one."""
-        if self.has_checksums and self.read_note(ID_KEY) != store_id:
+        """Commit the ID that ties the store to its log."""
+        if self.read_note(ID_KEY) != store_id:
             with self.env.begin(write=True) as txn:
                 txn.put(ID_KEY, store_id, db=self.checksums_db)
-
-    @property
-    def has_checksums(self) -> bool:
-        return self.checksums_db is not None
 
     def damaged(self, what: str) -> StoreDamaged:
         """Return the error to raise. It is kept, so that the member stops even if a caller swallows it."""
@@ -176,7 +156,7 @@ class StoreVersion:
 
     def checksum_bytes(self, txn: Any) -> int:
         """Return the size of the pages that hold checksums in `txn`."""
-        return database_bytes(txn.stat(self.checksums_db)) if self.has_checksums else 0
+        return database_bytes(txn.stat(self.checksums_db))
 
     def find_larger_map(self, file_bytes: int) -> int | None:
         """Return the size to which the map should grow for such a file; None if it need not, or cannot."""
@@ -206,16 +186,12 @@ class StoreVersion:
 class StoreFolder:
     """The current version of a store, which is locked while this is open, and the place for new ones."""
 
-    def __init__(
-        self, file: Path, *, readonly: bool = False, has_checksums: bool | None = None, is_checked: bool = False
-    ) -> None:
+    def __init__(self, file: Path, *, readonly: bool = False, is_checked: bool = False) -> None:
         """With `readonly` nothing is changed. `is_checked`: the caller has just checked the file's pages."""
-        self._marker = _marker_of(file)
         self._is_checked = is_checked
         self._store_id = b""
         self._lock: int | None = None
         with storage_errors(f"cannot open the store {file}"):
-            self.has_checksums = expects_checksums(file) if has_checksums is None else has_checksums
             self.path = file.parent / file.readlink() if file.is_symlink() else file
             self.directory = self.path.parent
             if readonly or file.is_symlink() or file.exists():
@@ -240,14 +216,11 @@ class StoreFolder:
             check_pages(self.path)
 
     def open_current(self, map_size: int, *, is_serving: bool = False) -> StoreVersion:
-        """Open the current version for writing. Make it if there is none, convert it if it has another format."""
+        """Open the current version for writing. Make it if there is none."""
         if not self.path.exists():
-            return self._make_current(None, map_size, is_serving)
+            return self._make_current(map_size, is_serving)
         self.check_current()
-        if read_format(self.path) != OWN_FORMAT:
-            with closing(StoreVersion(self.path, readonly=True, is_shared=False, has_checksums=False)) as old:
-                return self._make_current(old, max(map_size, 2 * self.path.stat().st_size), is_serving)
-        version = StoreVersion(self.path, map_size=map_size, has_checksums=self.has_checksums, is_serving=is_serving)
+        version = StoreVersion(self.path, map_size=map_size, is_serving=is_serving)
         try:
             with storage_errors(f"cannot open the store {self.path}"):
                 if maybe_write_cover(self.path):
@@ -258,18 +231,9 @@ class StoreFolder:
         self._store_id = version.read_note(ID_KEY)
         return version
 
-    def _make_current(self, old: StoreVersion | None, map_size: int, is_serving: bool) -> StoreVersion:
-        """Make a new current version with the items of `old`, which is of an earlier release and has no checksums."""
-        if old is not None:
-            self._check_room_for_copy(old)
-        version = StoreVersion(
-            self.begin_version(), map_size=map_size, has_checksums=old is None, is_serving=is_serving
-        )
+    def _make_current(self, map_size: int, is_serving: bool) -> StoreVersion:
+        version = StoreVersion(self.begin_version(), map_size=map_size, is_serving=is_serving)
         try:
-            if old is not None:
-                with old.env.begin() as source, version.env.begin(write=True) as target:
-                    for old_db, new_db in zip(old.dbs, version.dbs, strict=True):
-                        target.cursor(new_db).putmulti(source.cursor(old_db).iternext(), append=True)
             self.finish_version(version)
         except BaseException:
             version.close()
@@ -300,11 +264,6 @@ class StoreFolder:
             raise
         return path
 
-    def _check_room_for_copy(self, old: StoreVersion) -> None:
-        with old.env.begin() as txn:
-            size = old.used_bytes(txn)
-        check_copy(self.directory, store_bytes=size, missing_bytes=size)
-
     def finish_version(self, version: StoreVersion) -> None:
         """Make a completely built version the current one, durably. No other process may be opening the store."""
         version.write_id(self._store_id)  # a peer's file has the peer's
@@ -322,15 +281,6 @@ class StoreFolder:
         self.close()
         self._lock, version.path = lock, self.path
         sync_directory(self.directory)
-        if version.has_checksums:
-            self.require_checksums()
-
-    def require_checksums(self) -> None:
-        """Record that the current version has checksums, which must be synced."""
-        self.has_checksums = True
-        if self._marker.exists():
-            self._marker.unlink()
-            sync_directory(self._marker.parent)
 
     def remove(self, path: Path) -> None:
         """Remove an unfinished version."""
@@ -348,18 +298,19 @@ def check_schema(file: Path, schema: int) -> None:
         )
 
 
-def expects_checksums(file: Path) -> bool:
-    """Return whether a store must have checksums: unless a file beside it says no."""
-    return not os.path.exists(_marker_of(file))
-
-
-def mark_without_checksums(file: Path) -> None:
-    _marker_of(file).touch(mode=0o600)
-    sync_directory(file.parent)
-
-
-def _marker_of(file: Path) -> Path:
-    return Path(f"{file}.no-checksums")
+@contextmanager
+def lmdb_errors(file: Path, action: str = "open") -> Iterator[None]:
+    """Raise the errors of LMDB and of the system as StorageError, and those about the content as StoreDamaged."""
+    try:
+        yield
+    except LMDB_DAMAGE as error:
+        raise StoreDamaged(file, f"cannot {action} the store: {error}") from error
+    except lmdb.MemoryError as error:
+        raise StorageError(f"cannot {action} the store {file}: {error}: {NO_ADDRESSES_HINT}") from error
+    except lmdb.Error as error:
+        raise StorageError(f"cannot {action} the store {file}: {error}{mapping_hint(error)}") from error
+    except OSError as error:
+        raise StorageError(f"cannot {action} the store {file}: {error}") from error
 
 
 def _lock_file_of(file: Path) -> Path:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
@@ -17,20 +18,29 @@ from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreVersion
 
 
-def read_in_child(file: Path, *, has_checksums: bool) -> None:
-    """Raise StoreDamaged or OSError. Other failures of the child are left to the caller's own checks."""
-    command = [sys.executable, "-P", "-m", __name__, str(file), str(int(has_checksums))]
+def read_in_child(file: Path, module: str = __name__) -> None:
+    """Run a `module` that calls `run_trial`.
+
+    Raise StoreDamaged or OSError. Other failures of the child are left to the caller's own checks.
+    """
+    command = [sys.executable, "-P", "-m", module, str(file)]
     child = subprocess.run(command, env=child_environment(), capture_output=True, errors="replace", check=False)
     last_line = child.stderr.strip().rpartition("\n")[2]
     if (what := find_damage(child.returncode, last_line)) is not None:
         raise StoreDamaged(file, what)
 
 
-def _read(file: Path, *, has_checksums: bool) -> None:
-    reader = BackendReader(StoreVersion(file, readonly=True, is_shared=False, has_checksums=has_checksums))
-    if not has_checksums:  # it may have the pages of another version of LMDB
-        verify_store(reader)
-        return
+def run_trial(read: Callable[[Path], None]) -> None:
+    """The main function of the child."""
+    try:
+        read(Path(sys.argv[1]))
+    except StoreDamaged as error:
+        print(error.what, file=sys.stderr)
+        sys.exit(EXIT_DAMAGED)
+
+
+def _read(file: Path) -> None:
+    reader = BackendReader(StoreVersion(file, readonly=True, is_shared=False))
     # A copy also checks the page heads, on which a write may have crashed.
     try:
         with closing(CompactCopy(reader)) as copy:
@@ -41,8 +51,4 @@ def _read(file: Path, *, has_checksums: bool) -> None:
 
 
 if __name__ == "__main__":
-    try:
-        _read(Path(sys.argv[1]), has_checksums=sys.argv[2] == "1")
-    except StoreDamaged as error:
-        print(error.what, file=sys.stderr)
-        sys.exit(EXIT_DAMAGED)
+    run_trial(_read)

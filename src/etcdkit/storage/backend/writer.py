@@ -20,15 +20,14 @@ class BackendWriter:
     def __init__(self, version: StoreVersion, txn: Any) -> None:
         self._version = version
         self._txn = txn
-        self._checksums = ChecksumWriter(version, txn) if version.has_checksums else None
+        self._checksums = ChecksumWriter(version, txn)
 
     def write(self, bucket: Bucket, changes: list[Any]) -> None:
         """Write (key, value) pairs with distinct keys. The value None is a deletion."""
         if bucket in buckets.WITH_LONG_KEYS:
             changes = [(stored_key(key), None) if value is None else stored_item(key, value) for key, value in changes]
         changes = sorted(changes, key=itemgetter(0))
-        if self._checksums is not None:
-            self._checksums.update(bucket, changes)
+        self._checksums.update(bucket, changes)
         db, prefetcher = self._version.dbs[bucket], self._version.prefetcher
         if bucket == buckets.KEY:
             note_large_records(changes, prefetcher)
@@ -50,8 +49,7 @@ class BackendWriter:
 
     def finish(self) -> None:
         """Prepare the commit. After it, call `StoreVersion.confirm_commit`."""
-        if self._checksums is not None:
-            self._checksums.finish()
+        self._checksums.finish()
 
     def commit(self) -> None:
         """Finish and commit, blocking."""

@@ -52,31 +52,20 @@ def test_a_loss_concerns_only_logs_that_lack_the_index(last_index):
     assert not record.is_log_short(member_id=8, last_index=last_index)
 
 
-@pytest.mark.parametrize("details", [None, "", "[]", '{"version": 2, "lost_index": 1, "origin_id": 7}'])
-def test_without_usable_details_the_guards_hold(tmp_path, details):
-    file = RecordFile(tmp_path)
-    file.update(lost_id=7, lost_index=1, is_unchecked=True, origin_id=7)
-    if details is None:
-        file.path.write_text(json.dumps(json.loads(file.path.read_text())))  # as release 0.5.0 writes it
-    else:
-        file.details_path.write_text(details)
-
-    record = file.load().with_loss(member_id=7, index=1)
-
-    assert record.is_log_short(member_id=7, last_index=100) and record.is_unconfirmed_copy(7)
-
-
-def test_the_fields_suit_earlier_and_later_releases(tmp_path):
+def test_unknown_fields_are_kept(tmp_path):
     file = RecordFile(tmp_path)
     file.update(lost_id=7, lost_index=20)
-    assert set(json.loads(file.path.read_text())) == {
-        *("lost_id", "is_replaced", "corrupt_mtime_ns", "applied_index"),
-        *("is_unchecked", "differs", "repairs_total", "repair_times"),
-    }
-    for path in (file.path, file.details_path):
-        path.write_text(path.read_text().replace("{", '{"later": ["text"], '))
+    file.path.write_text(file.path.read_text().replace("{", '{"later": ["text"], '))
 
     file.update(differs=True)
 
     assert file.load() == RepairRecord(lost_id=7, lost_index=20, differs=True)
-    assert [json.loads(path.read_text())["later"] for path in (file.path, file.details_path)] == [["text"]] * 2
+    assert json.loads(file.path.read_text())["later"] == ["text"]
+
+
+def test_a_final_newline_has_no_meaning(tmp_path):
+    file = RecordFile(tmp_path)
+    file.update(lost_id=7, lost_index=20)
+    file.path.write_text(file.path.read_text().strip())
+
+    assert file.load() == RepairRecord(lost_id=7, lost_index=20)

@@ -8,18 +8,18 @@ import subprocess
 import sys
 from contextlib import closing
 
+import lmdb
 import pytest
 
 from etcdkit.server.upgrade import add_checksums as migration
-from etcdkit.storage.backend import Backend
+from etcdkit.server.upgrade.old_layout import has_checksums, mark_without_checksums
+from etcdkit.server.upgrade.old_store import OldStoreReader, open_environment
 from etcdkit.storage.backend.damage import StoreDamaged
-from etcdkit.storage.backend.offline import defragment_store
-from etcdkit.storage.backend.store_version import expects_checksums
-from etcdkit.storage.schema import buckets
+from etcdkit.storage.backend.long_keys import stored_item
+from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.support.exports import export_to_file
 from tests.support.small_disk import MIB, small_disk
-from tests.support.storage.stored import open_migrated, open_without_checksums
+from tests.support.storage.stored import open_migrated, write_old_store
 
 pytestmark = pytest.mark.slow
 
@@ -35,13 +35,20 @@ open_migrated(pathlib.Path(sys.argv[1])).close()
 
 
 def write_old(member, count=2500):
-    with closing(open_without_checksums(member)) as backend:
-        for number in range(count):
-            backend.put(buckets.KEY, encode_revision(number + 2, 0), b"%0300d" % number)
-        backend.put(buckets.AUTH_USERS, b"long" * 200, b"user")
-        backend.end_entry(7, 1)
-        backend.flush()
-        return content_of(backend)
+    (member / "snap").mkdir(parents=True)
+    content = {
+        buckets.KEY: [(encode_revision(number + 2, 0), b"%0300d" % number) for number in range(count)],
+        buckets.AUTH_USERS: [stored_item(b"long" * 200, b"user")],
+        buckets.META: [(meta.CONSISTENT_INDEX, (7).to_bytes(8, "big")), (meta.TERM, (1).to_bytes(8, "big"))],
+    }
+    write_old_store(member / DATA, content)
+    mark_without_checksums(member / DATA)
+    return read_old(member)
+
+
+def read_old(member):
+    with OldStoreReader(member / DATA) as reader:
+        return [[item for chunk in reader.iterate(name) for item in chunk] for name in buckets.NAMES]
 
 
 def content_of(backend):
@@ -54,8 +61,8 @@ def start(member):
 
 def assert_migrates(member, content):
     with start(member) as backend:
-        assert backend.has_checksums and content_of(backend) == content
-    assert expects_checksums(member / "snap/db")
+        assert content_of(backend) == content
+    assert has_checksums(member / "snap/db")
 
 
 def test_it_ends_although_every_start_is_killed(tmp_path):
@@ -90,41 +97,32 @@ def test_a_power_cut_in_each_commit(tmp_path, monkeypatch):
 def test_it_begins_again_if_an_earlier_release_wrote_in_between(tmp_path):
     write_old(tmp_path)
     subprocess.run([sys.executable, "-c", KILLED_AFTER_ONE_STEP, tmp_path])
-    with closing(Backend.open(tmp_path)) as backend:
-        backend.put(buckets.AUTH_USERS, b"long" * 200, b"changed")
-        backend.end_batch()
-        content = content_of(backend)
-    assert_migrates(tmp_path, content)
+    with open_environment(tmp_path / DATA, readonly=False) as env:
+        with env.begin(env.open_db(buckets.NAMES[buckets.AUTH_USERS]), write=True) as txn:
+            txn.put(*stored_item(b"long" * 200, b"changed"))
+    assert_migrates(tmp_path, read_old(tmp_path))
 
 
 def test_it_needs_little_room_and_none_of_the_quota(tmp_path):
     with small_disk(tmp_path / "disk", 20 * MIB) as disk:
         write_old(disk.path, 20_000)
-        with closing(Backend.open(disk.path)) as backend:
-            size, overhead = backend.size_bytes(), backend.overhead_bytes()
+        size = (disk.path / DATA).stat().st_size
         disk.leave_free(1.5 * MIB)
         with start(disk.path) as backend:
-            assert backend.has_checksums and backend.size_bytes() < 1.03 * size
+            assert backend.size_bytes() < 1.03 * size
             # Any commit leaves a few free pages, which the next ones use.
-            assert backend.size_bytes() - backend.overhead_bytes() <= size - overhead + 8 * os.sysconf("SC_PAGE_SIZE")
+            assert backend.size_bytes() - backend.overhead_bytes() <= size + 8 * os.sysconf("SC_PAGE_SIZE")
 
 
-@pytest.mark.parametrize("is_foreseen", [True, False])
-def test_without_room_the_store_works_as_before(tmp_path, monkeypatch, is_foreseen):
-    if not is_foreseen:  # as under a disk quota
-        monkeypatch.setattr(migration, "check_room", lambda *_, **__: None)
+def test_it_goes_on_after_the_disk_was_full(tmp_path):
+    """The check of the room does not see a disk quota."""
     with small_disk(tmp_path / "disk", 30 * MIB) as disk:
-        write_old(disk.path, 20_000)
+        content = write_old(disk.path, 20_000)
         disk.leave_free(80_000)
-        with start(disk.path) as backend:
-            assert not backend.has_checksums
-            backend.put(buckets.LEASE, b"12345678", b"lease")
-            backend.end_entry(8, 1)
-            backend.flush()
-            content = content_of(backend)
-            export_to_file(backend, tmp_path / "backup.db")
-        disk.leave_free(15 * MIB)
-        defragment_store(disk.path / "snap/db", lambda size: None)
+        with pytest.raises((lmdb.Error, OSError)):
+            start(disk.path)
+        assert not has_checksums(disk.path / DATA) and read_old(disk.path) == content
+        disk.leave_free(2 * MIB)
         assert_migrates(disk.path, content)
 
 

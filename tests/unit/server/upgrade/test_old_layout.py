@@ -3,10 +3,8 @@
 import errno
 import os
 import shutil
-import signal
-import subprocess
 import sys
-from itertools import count, product
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -15,99 +13,76 @@ from etcdkit.admin.advice import check_not_left_behind
 from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import silent_logger
+from etcdkit.cli.etcdutl.command.defrag import defragment
 from etcdkit.cli.etcdutl.command.hashkv import hash_file
-from etcdkit.cli.etcdutl.served_keys import open_keys
 from etcdkit.server.datadir.act import prepare_store
 from etcdkit.server.datadir.decide import decide
-from etcdkit.server.datadir.inspect import inspect, open_reader
+from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
-from etcdkit.server.datadir.plan import Action
 from etcdkit.server.datadir.refusal import Reason
+from etcdkit.server.datadir.store_id import digest_of_file
 from etcdkit.server.repair.rescue import rescue
-from tests.released.archives import Archives
-from tests.support.server.members import files_of, follow, read_keys, serve, shorten_logs, utl
+from etcdkit.server.upgrade.steps import upgrade
+from tests.support.server.members import files_of, follow, read_keys, serve, utl
 from tests.support.small_disk import MIB, small_disk
+from tests.unit.server.upgrade.old_directories import assert_upgrades, stored_keys
 
 pytestmark = pytest.mark.slow(order=4)
-
-RELEASES = ("0.3.0", "0.4.0")
-KILLED_AT_A_STEP = """
-import logging, os, sys
-from etcdkit.server.datadir import act, layout, offline
-plan, steps = offline.plan_start(layout.DataDir.from_flags(sys.argv[1])), iter(range(1000))
-def kill(event, _):
-    if event in ("os.rename", "os.remove", "os.rmdir") and next(steps) == int(sys.argv[2]):
-        os.kill(os.getpid(), 9)
-sys.addaudithook(kill)
-act.prepare_store(plan, logging.getLogger())
-"""
-
-
-@pytest.fixture(scope="module")
-def released(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("released")
-    for release in RELEASES:
-        stopped = Archives(folder).copy(f"etcdkit-{release}", folder, "stopped.etcd")
-        shorten_logs(stopped.rename(folder / release))
-    return folder
-
-
-@pytest.fixture(params=RELEASES)
-def old(request, released, tmp_path):
-    return DataDir(shutil.copytree(released / request.param, tmp_path / "data"))
-
 
 only_0_4 = pytest.mark.parametrize("old", ["0.4.0"], indirect=True)
 
 
-def stored_keys(data_dir):
-    with open_keys(str(data_dir.path)) as reader:
-        return read_keys(reader)
-
-
-def assert_moves(data_dir, keys):
-    prepare_store(plan_start(data_dir), silent_logger())
-    plan = plan_start(data_dir)
-    assert plan.action == Action.OPEN and plan.source.has_checksums
-    assert plan.source.store_id == plan.facts.log.store_id != b""
-    with open_reader(plan.source) as reader:
-        assert read_keys(reader) == keys != []
-    assert [path.name for path in data_dir.member.glob("store/*") if not path.name.startswith("db")] == []
-
-
 def test_the_file_is_renamed_not_copied(old):
     inode = plan_start(old).source.path.stat().st_ino
-    assert_moves(old, stored_keys(old))
+    assert_upgrades(old, stored_keys(old))
     assert old.db.stat().st_ino == inode and sorted(os.listdir(old.member)) == ["snap", "wal"]
 
 
-def test_a_refused_start_changes_nothing(old, tmp_path):
+def test_a_directory_that_is_refused_stays_as_it_is(old, tmp_path):
+    """Otherwise the store would move to a `snap` whose volume is not mounted yet."""
+    for path in old.snap.glob("*.snap"):
+        path.unlink()
+    old.wal.rename(tmp_path / "wal")
     before = files_of(old.path)
-    with pytest.raises(StorageError, match="v2"):
-        serve(tmp_path, behave_as="3.6")
+    with pytest.raises(StorageError, match="has no log"):
+        serve(tmp_path)
     assert files_of(old.path) == before
 
 
-def test_offline_commands_keep_the_layout_and_the_schema(old):
-    before, keys = plan_start(old).source, stored_keys(old)
-    utl("defrag", f"--data-dir={old.path}")
-    for version in ("3.6", "3.5"):
-        utl("migrate", f"--data-dir={old.path}", f"--target-version={version}")
-    assert plan_start(old).source == before
-    assert_moves(old, keys)
+@pytest.mark.parametrize("words", [["defrag"], ["migrate", "--target-version=3.6"]], ids=["defrag", "migrate"])
+def test_offline_commands_that_write_upgrade_first_also_without_the_log(old, tmp_path, words):
+    keys, store_id = stored_keys(old), inspect(old).database.store_id
+    old.wal.rename(tmp_path / "wal")
+
+    utl(*words, f"--data-dir={old.path}")
+
+    facts = inspect(old)
+    assert facts.database.is_intact and not facts.needs_upgrade and facts.database.store_id == store_id
+    (tmp_path / "wal").rename(old.wal)
+    utl("migrate", "--target-version=3.5", f"--data-dir={old.path}")
+    assert_upgrades(old, keys)
 
 
-@pytest.mark.parametrize("old", ["0.3.0"], indirect=True)
-def test_a_kill_at_each_step(old, tmp_path):
+def test_offline_commands_that_read_change_nothing(old, tmp_path, capfd):
+    before = files_of(old.path)
+    utl("snapshot", "save", f"--data-dir={old.path}", tmp_path / "saved")
+    utl("inspect", old.path)
+    assert "upgrade the files of an earlier release" in capfd.readouterr().out
+    assert hash_file(str(tmp_path / "saved"), 0) == hash_file(str(old.path), 0) and files_of(old.path) == before
+
+
+def test_later_snap_files_do_not_get_the_second_start_refused(old, tmp_path):
     keys = stored_keys(old)
-    for step in count():
-        copy = shutil.copytree(old.path, tmp_path / str(step))
-        code = subprocess.run([sys.executable, "-c", KILLED_AT_A_STEP, copy, str(step)]).returncode
-        assert_moves(DataDir(copy), keys)
-        if code != -signal.SIGKILL:
-            break
-    assert code == 0 and step > 5
+    shutil.copytree(old.path, tmp_path / "later/data")
+    serve(tmp_path / "later", *"abcdefghijkl", snapshot_count=3)
+    later = shutil.copy(max((tmp_path / "later/data/member/snap").glob("*.snap")), old.snap)
+
+    assert serve(tmp_path) == serve(tmp_path) == keys
+    assert os.path.exists(f"{later}.unused")
+
+    os.rename(f"{later}.unused", later)  # in today's layout, it is the sign of an old log
+    assert decide(inspect(old)).reason == Reason.LOG_BEHIND
 
 
 class PowerCuts:
@@ -164,19 +139,19 @@ def test_a_power_cut_at_each_step(old, tmp_path, monkeypatch, is_other_file_syst
     monkeypatch.setattr(Path, "rename", rename_within)
     with monkeypatch.context() as patch:
         patch.setattr(system, "fsync", cuts.sync)
-        assert_moves(old, keys)
+        assert_upgrades(old, keys)
         cuts.sync(sys.__stdout__.fileno())
 
     assert len(cuts.images) > 4
     for number, image in enumerate(cuts.images):
-        assert_moves(cuts.write(image, tmp_path / str(number)), keys)
+        assert_upgrades(cuts.write(image, tmp_path / str(number)), keys)
 
 
 def test_a_store_on_another_file_system_stays_there(old, tmp_path):
     keys, store = stored_keys(old), old.member / "store"
     with small_disk(tmp_path / "disk", 32 * MIB) as disk:
         store.symlink_to(shutil.move(store, disk.path))
-        assert_moves(old, keys)
+        assert_upgrades(old, keys)
         utl("defrag", f"--data-dir={old.path}")
         assert serve(tmp_path) == keys and old.db.samefile(disk.path / "store/db")
     refusal = decide(inspect(old))
@@ -200,7 +175,7 @@ def test_a_flipped_bit_in_an_id_file_is_harmless(old, mark, bit):
     keys, content = stored_keys(old), bytearray((old.member / mark).read_bytes())
     content[5] ^= 1 << bit
     (old.member / mark).write_bytes(content)
-    assert_moves(old, keys)
+    assert_upgrades(old, keys)
 
 
 def test_a_scripted_restore_replaces_the_old_store_which_stays_readable(old, tmp_path):
@@ -223,17 +198,22 @@ def test_the_store_that_was_moved_aside_before_a_late_mount_is_taken(old):
     keys = stored_keys(old)
     shutil.copytree(old.member / "store", old.member / "replaced-1/member/store")
     (old.member / "store/marked").write_text("0" * 32)
-    assert_moves(old, keys)
+    assert_upgrades(old, keys)
 
 
 def test_an_old_copy_over_a_moved_directory_is_refused(old, tmp_path):
     shutil.copytree(old.path, tmp_path / "copy")
     serve(tmp_path)
     shutil.copytree(tmp_path / "copy", old.path, dirs_exist_ok=True)
-    assert "there are two databases" in str(decide(inspect(old)))
+    before = files_of(old.path)
+    with pytest.raises(StorageError, match="there are two databases"):
+        serve(tmp_path)
+    with pytest.raises(StorageError, match="there are two databases"):
+        defragment(str(old.path))
+    assert files_of(old.path) == before
     assert "snapshot restore" not in str(decide(inspect(old)))  # it would restore the outdated one
     old.db.rename(tmp_path / "db")
-    assert_moves(old, stored_keys(DataDir(tmp_path / "copy")))
+    assert_upgrades(old, stored_keys(DataDir(tmp_path / "copy")))
 
 
 def test_the_rescue_reads_the_version_that_the_pointer_names(old, tmp_path):
@@ -265,13 +245,14 @@ def test_a_leftover_bbolt_file_is_kept_unless_it_is_newer_than_the_store(old, tm
     shutil.copy(tmp_path / "newer/member/snap/db", old.db)
     assert "there are two databases" in str(decide(inspect(old)))
     shutil.copy(tmp_path / "same/member/snap/db", old.db)
-    assert_moves(old, keys)
-    assert old.imported_db.exists()
+    assert_upgrades(old, keys)
+    assert inspect(old).log.id_file.import_digest == digest_of_file(old.imported_db)
 
 
 def test_an_earlier_store_is_not_rebuilt_from_a_log_that_may_lack_its_first_keys(old):
     """If only `db` was restored, earlier releases left no sign of that but a snapshot."""
     assert inspect(old, damage=StorageError("corrupt")).repair.rebuild_index is None
+    upgrade(old, silent_logger())
     prepare_store(plan_start(old), silent_logger())
     facts = inspect(old, damage=StorageError("corrupt"))
     assert facts.log.snapshot.index and facts.repair.rebuild_index is None

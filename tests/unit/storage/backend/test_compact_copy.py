@@ -120,7 +120,7 @@ def test_a_store_with_leaked_pages_is_sent_as_bbolt_and_repacked(tmp_path, value
         for meta in (0, mmap.PAGESIZE):  # its tree of free pages becomes empty
             os.pwrite(file.fileno(), struct.pack("<H5Q", 0, 0, 0, 0, 0, NO_PAGE), meta + 46)
 
-    read_in_child(path, has_checksums=True)
+    read_in_child(path)
     with closing(Backend.open(tmp_path)) as backend:
         with BoltReader(export_to_file(backend, tmp_path / "sent", is_native=True)) as sent:
             assert list(sent.iterate(b"lease")) == [[(b"name", bytes(value_bytes))]]

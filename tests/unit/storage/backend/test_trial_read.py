@@ -17,8 +17,8 @@ def test_an_aged_store_is_accepted_until_it_is_corrupt(tmp_path):
     with tarfile.open(REPOSITORY / "tests/released/etcdkit-0.4.0.tar.xz") as archive:
         store.write_bytes(archive.extractfile("./aged.etcd/member/store/00000001/data.mdb").read())
 
-    read_in_child(store, has_checksums=True)
+    read_in_child(store)
 
     change_in_place(store, b"root", b"ROOT")
     with pytest.raises(StoreDamaged, match="in the bucket auth"):
-        read_in_child(store, has_checksums=True)
+        read_in_child(store)

@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable
-from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Final
@@ -39,10 +38,9 @@ def defragment(data_dir: str, lock_seconds: float = inf) -> None:
     directory = DataDir(Path(data_dir))
     for lock in directory.lock_files() if find_store_file(directory) else [directory.db]:
         wait_for_lock(str(lock), lock_seconds, lambda: print_error(WAITING.format(directory.db)))
-    database = get_database_to_rewrite(directory)
-    work = _defragment_bolt if database.is_bolt else partial(defragment_store, has_checksums=database.has_checksums)
     with rewriting_database(directory):
-        _run(os.path.normpath(database.path), work)
+        database = get_database_to_rewrite(directory)
+        _run(os.path.normpath(database.path), _defragment_bolt if database.is_bolt else defragment_store)
 
 
 def _defragment_bolt(path: Path, on_begin: Callable[[StoreSize], None]) -> StoreSize:

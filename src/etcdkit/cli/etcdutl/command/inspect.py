@@ -104,6 +104,8 @@ def _describe(facts: Facts) -> Fields:
             details += f", or else {_STEPS[RepairStep.REBUILD]}"
         return {"action": "repair", "reason": outcome.reason, "step": outcome.step, "details": details}
     first = "create an empty store" if outcome.action == Action.CREATE else f"{outcome.action} {outcome.source.path}"
+    if facts.needs_upgrade:
+        first = f"upgrade the files of an earlier release, {first}"
     count = len(outcome.entries_after(outcome.applied_index))
     then = f"replay {count} entries of the log" if outcome.facts.log.is_intact else "bootstrap or join a cluster"
     return {"action": outcome.action, "details": f"{first}, then {then}"}

@@ -13,7 +13,7 @@ page of an existing store. Blocks and totals are committed with the records and 
     /totals                          for each bucket: count, u64 | sum, u64 | final block, u32; then its checksum, u32
     /id                              ties the store to its log (server/datadir/store_id.py)
     /schema                          only after schema 2: its number, u32; then its checksum, u32
-    /migration                       only if records are older than their checksums: the last step of migration.py
+    /migration                       only if records are older than their checksums: the last step of their upgrade
     /migrated                        then the key of the newest such revision; releases before 0.5 did not record it
 
 Keys and values are those that LMDB holds (see long_keys.py).

@@ -44,7 +44,6 @@ def _verify_totals(version: StoreVersion, bucket: Bucket) -> Generator[int, None
     """Add up the blocks of a bucket. Return a key that no record is above."""
     with closing(BackendReader(version)) as reader:
         verifier, total = reader.verifier, Total()
-        assert verifier is not None
         version.pins += 1
         try:
             block = verifier.read_block(bucket, b"")

@@ -200,7 +200,7 @@ def run_child(work: Callable[[Parent, BackendReader, int], None]) -> int:
 
 
 def _open_store(path: str, expected_index: int, totals: str) -> BackendReader:
-    version = StoreVersion(Path(path), readonly=True, has_checksums=bool(totals))
+    version = StoreVersion(Path(path), readonly=True)
     version.expected_totals.append(bytes.fromhex(totals))
     reader = BackendReader(version)
     index = meta.decode_u64(reader.get(buckets.META, meta.CONSISTENT_INDEX))

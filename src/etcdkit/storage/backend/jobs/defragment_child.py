@@ -43,7 +43,7 @@ def defragment(parent: Parent, reader: BackendReader, journal: int) -> None:
         try:
             while offset < end:
                 # Each open chooses a map with room for the next commit.
-                with closing(StoreVersion(path, has_checksums=original.has_checksums)) as copy:
+                with closing(StoreVersion(path)) as copy:
                     offset = _replay_some(copy, journal, offset, end)
         except StoreDamaged as error:
             raise StorageError(f"the copy is corrupt: {error.what}") from error

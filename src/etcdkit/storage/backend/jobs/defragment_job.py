@@ -144,7 +144,7 @@ def _open_copy(original: StoreVersion, path: Path, map_size: int) -> StoreVersio
     """Raise StorageError unless the copy has the totals of the original's last commit."""
     try:
         with ExitStack() as on_failure:
-            copy = StoreVersion(path, map_size=map_size, has_checksums=original.has_checksums, is_serving=True)
+            copy = StoreVersion(path, map_size=map_size, is_serving=True)
             on_failure.callback(copy.close)
             copy.expected_totals = original.expected_totals[:]
             copy.prefetcher.large_records.update(dict.fromkeys(original.prefetcher.large_records))

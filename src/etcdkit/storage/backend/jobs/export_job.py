@@ -34,8 +34,6 @@ class ExportJob(ChildJob):
 
     def __init__(self, host: Host, on_decided: Callable[[], None] | None = None, is_native: bool = False) -> None:
         """`stream` gives the file and then its SHA-256. The owner must call `close`. Raise OSError."""
-        if is_native and not host.version.has_checksums:
-            raise InvariantError("a store without checksums is not in the native format")
         super().__init__(host, "export")
         self.stream, self._child_end = socket.socketpair()
         self.stream.setblocking(False)

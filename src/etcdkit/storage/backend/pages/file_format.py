@@ -1,7 +1,6 @@
 """LMDB's file formats. py-lmdb has an engine for each, and its default depends on its build and on the environment.
 
-format 1    LMDB 0.9    every store that we make; the checks of pages and the rescue read only this one
-format 3    LMDB 1.0    read, and converted when a member opens it
+Each store that we make has format 1, of LMDB 0.9. The checks of pages and the rescue read only that one.
 """
 
 from __future__ import annotations
@@ -11,12 +10,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.invariant import TooNew
 from etcdkit.storage.backend.pages.page_file import HEADER_BYTES, MAGIC, PAGE_SIZES
 from etcdkit.storage.bolt.pages import MAGIC as BOLT_MAGIC
 
 OWN_FORMAT: Final = 1
-# The major version of LMDB that reads a format: py-lmdb's `lib_version`.
-ENGINES: Final = {1: 0, 3: 1}
+# The major version of LMDB that reads it: py-lmdb's `lib_version`.
+OWN_ENGINE: Final = 0
 
 # The magic number follows the head of a page, whose size differs between formats.
 _HEAD_BYTES_MAX: Final = 64
@@ -33,6 +33,11 @@ def is_lmdb(path: Path) -> bool:
             if struct.pack("<I", MAGIC) in head:
                 return True
     return False
+
+
+def check_format(path: Path) -> None:
+    if (file_format := read_format(path)) != OWN_FORMAT:
+        raise TooNew(f"{path} has LMDB's file format {file_format}, which this program does not read")
 
 
 def read_format(path: Path) -> int:

@@ -4,16 +4,11 @@ import os
 import subprocess
 import sys
 
-import lmdb
 import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import read_format
-from etcdkit.storage.schema import buckets
-
-ITEMS = [(b"%05d" % number, bytes(number)) for number in range(0, 5000, 50)]
 
 
 def data_file(folder):
@@ -26,27 +21,6 @@ def test_the_default_of_the_library_does_not_count(tmp_path):
     subprocess.run([sys.executable, "-c", program, str(tmp_path)], env=environment, check=True)
 
     assert read_format(data_file(tmp_path)) == 1
-
-
-def test_a_store_of_format_3_is_read_and_converted(tmp_path):
-    Backend.open(tmp_path).close()
-    folder = data_file(tmp_path).parent
-    for file in folder.iterdir():
-        file.unlink()
-    (tmp_path / "snap/db.no-checksums").touch()
-    with lmdb.open(str(folder / "db"), subdir=False, max_dbs=buckets.COUNT, lib_version=1) as env:
-        for db in [env.open_db(name) for name in buckets.NAMES][buckets.KEY : buckets.LEASE + 1]:
-            with env.begin(write=True) as txn:
-                txn.cursor(db).putmulti(ITEMS)
-    assert read_format(data_file(tmp_path)) == 3
-    with StoreReader(tmp_path / "snap/db") as reader:
-        assert list(reader.iterate(b"key")) == [ITEMS]
-
-    for _ in range(2):
-        backend = Backend.open(tmp_path)
-        found = [backend.scan(bucket, b"", None) for bucket in (buckets.KEY, buckets.LEASE)]
-        backend.close()
-        assert found == [ITEMS, ITEMS] and read_format(data_file(tmp_path)) == 1
 
 
 @pytest.mark.parametrize(("metas", "said"), [(2, "file format 9, which this program does not read$"), (1, "etcdutl")])
