@@ -1,4 +1,4 @@
-"""The earlier releases that tests run. `python -m tools.releases VERSION...` installs them; `previous` is the last."""
+"""The earlier release that tests run. `python -m tools.releases previous` installs it."""
 
 from __future__ import annotations
 
@@ -8,16 +8,8 @@ from typing import Final
 
 from tools.environment import REPOSITORY, create_release
 
-# The newest first.
-COMMITS: Final = {
-    "1.1.0": "bf81a5fa",
-    "1.0.0": "d2ee36ba",
-    "0.7.0": "5d71f522",
-    "0.6.0": "27e0eaac",
-    "0.5.0": "92a889b3",
-    "0.4.1": "1663e98c",
-    "0.3.0": "98d4c3d0",
-}
+# A rollback, and a cluster of two releases, are promised only for the previous one.
+COMMITS: Final = {"1.1.0": "bf81a5fa"}
 PREVIOUS: Final = next(iter(COMMITS))
 
 

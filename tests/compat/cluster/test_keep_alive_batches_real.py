@@ -19,7 +19,7 @@ pytestmark = pytest.mark.slow(order=4)
 
 LEADERS = {
     "ours": lambda: ours_binary("etcd"),
-    "released": lambda: released_etcd("0.4.1"),
+    "released": released_etcd,
     "3.5": lambda: go_etcd("3.5.36") / "etcd",
 }
 # 0: the lease does not exist.

@@ -150,8 +150,8 @@ def test_a_mixed_cluster_is_linearizable_when_its_leader_fails(tmp_path: Path, l
 
 @pytest.mark.parametrize("leads", ["ours", "release"])
 @pytest.mark.timeout(120 + ROUNDS * 30)
-def test_a_cluster_with_an_earlier_release_is_linearizable_when_its_leader_fails(tmp_path: Path, leads: str) -> None:
-    others = dict.fromkeys([1, 2] if leads == "ours" else [0], released_etcd("0.4.1"))
+def test_a_cluster_with_the_previous_release_is_linearizable_when_its_leader_fails(tmp_path: Path, leads: str) -> None:
+    others = dict.fromkeys([1, 2] if leads == "ours" else [0], released_etcd())
     board = running_board(tmp_path, 3, others=others)
     asyncio.run(_campaign(board, [_fail_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
 

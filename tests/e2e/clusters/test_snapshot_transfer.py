@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow(order=5)
 SHORT_LOG = ("--experimental-snapshot-catchup-entries=5",)
 PROGRAMS = {
     "ours": lambda: ours_binary("etcd"),
-    "released": lambda: released_etcd("0.4.1"),
+    "released": released_etcd,
     "upstream": lambda: reference_binary("etcd"),
 }
 RECEIVER_STEPS = ("receiving database snapshot", "received and saved", "applying snapshot", "applied snapshot")
@@ -70,13 +70,16 @@ def start_until_logged(receiver, text):
     wait_until(lambda: receiver.count(text) > before)
 
 
-@pytest.mark.parametrize(("senders", "receiver"), [("ours", "upstream"), ("ours", "released"), ("released", "ours")])
-def test_other_programs_exchange_bbolt_with_ours(tmp_path, senders, receiver):
+@pytest.mark.parametrize(
+    ("senders", "receiver", "expected"),
+    [("ours", "upstream", "bbolt"), ("ours", "released", "native"), ("released", "ours", "native")],
+)
+def test_other_programs_exchange_snapshots_with_ours(tmp_path, senders, receiver, expected):
     with open_cluster(tmp_path, senders, receiver) as cluster:
         revision = leave_behind(cluster)
         cluster.members[2].start()
         check_equal(cluster, revision)
-        assert formats_sent(cluster) == {"bbolt"}
+        assert formats_sent(cluster) == {expected}
 
 
 def test_a_native_transfer_survives_kills_of_the_receiver_and_the_sender(tmp_path):

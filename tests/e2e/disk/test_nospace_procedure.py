@@ -75,8 +75,8 @@ def test_three_full_members_recover_and_a_new_one_is_as_small(tmp_path):
         assert not cluster.ctl("alarm", "list").strip()
 
 
-def test_release_0_5_0_opens_a_repacked_store(tmp_path):
-    released = released_etcd("0.5.0")
+def test_the_previous_release_opens_a_repacked_store(tmp_path):
+    released = released_etcd()
     with start_cluster(tmp_path, 1) as cluster:
         [member] = cluster.members
         written = fill(member)

@@ -2,7 +2,8 @@
 
 import os
 import re
-from contextlib import closing
+from contextlib import closing, suppress
+from pathlib import Path
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
@@ -75,6 +76,12 @@ def truncate_store(member):
 def break_store(member):
     truncate_store(member)
     forget_history(member)
+
+
+def open_files(pid):
+    for link in Path(f"/proc/{pid}/fd").iterdir():
+        with suppress(FileNotFoundError):
+            yield os.readlink(link)
 
 
 def read_files(member):

@@ -96,7 +96,7 @@ def _check_room_for_store(facts: Facts) -> None:
     if facts.needs_upgrade and not store.has_checksums:
         with OldStoreReader(store.path) as reader:
             size = convert_lmdb.count_bytes(reader) + add_checksums.count_bytes(reader)
-        check_room(store.path.resolve().parent, size, reserve_bytes=reserve_for(size))
+        check_room(store.path, size, reserve_bytes=reserve_for(size))
 
 
 def _list_new_files(data_dir: DataDir) -> list[Path]:

@@ -15,6 +15,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import silent_logger
 from etcdkit.cli.etcdutl.command.defrag import defragment
 from etcdkit.cli.etcdutl.command.hashkv import hash_file
+from etcdkit.pb.raft_values import Snapshot
 from etcdkit.server.datadir.act import prepare_store
 from etcdkit.server.datadir.decide import decide
 from etcdkit.server.datadir.inspect import inspect
@@ -24,6 +25,7 @@ from etcdkit.server.datadir.refusal import Reason
 from etcdkit.server.datadir.store_id import digest_of_file
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.server.upgrade.steps import upgrade
+from etcdkit.storage.snap import Snapshotter
 from tests.support.server.members import files_of, follow, read_keys, serve, utl
 from tests.support.small_disk import MIB, small_disk
 from tests.unit.server.upgrade.old_directories import assert_upgrades, stored_keys
@@ -74,9 +76,9 @@ def test_offline_commands_that_read_change_nothing(old, tmp_path, capfd):
 
 def test_later_snap_files_do_not_get_the_second_start_refused(old, tmp_path):
     keys = stored_keys(old)
-    shutil.copytree(old.path, tmp_path / "later/data")
-    serve(tmp_path / "later", *"abcdefghijkl", snapshot_count=3)
-    later = shutil.copy(max((tmp_path / "later/data/member/snap").glob("*.snap")), old.snap)
+    log = inspect(old).log
+    Snapshotter(str(old.snap)).save(Snapshot(log.snapshot.data, log.last_index + 30, 9, log.snapshot.conf_state))
+    later = max(old.snap.glob("*.snap"))
 
     assert serve(tmp_path) == serve(tmp_path) == keys
     assert os.path.exists(f"{later}.unused")
