@@ -75,9 +75,9 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 test-rest: test-programs ## the tests marked slow, and what `make test` skipped; ARGS=--full adds long variants
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --numprocesses=6 --part=rest --no-loadscope-reorder $(ARGS)
 
-test-programs: dev    ## set up what test-rest needs: upstream etcd 3.5, 3.6 and 3.7, earlier releases, other clients
+test-programs: dev    ## set up what test-rest needs: upstream etcd 3.5, 3.6 and 3.7, the last release, other clients
 	tools/clients.sh >/dev/null & trap wait EXIT; \
-	.venv/bin/python -m tools.releases previous 1.0.0 0.5.0 0.4.1
+	.venv/bin/python -m tools.releases previous
 
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows
 	.venv/bin/python tools/environment.py lowest
@@ -145,10 +145,9 @@ program-faults: dev   ## Patroni, jetcd, Go's and Node's clients through faults,
 
 campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 45 minutes); SYNC_MS=30
 	@! command -v go >/dev/null || for version in 3.5.36 3.6.17 3.7.4; do tools/build_etcd.sh $$version || exit; done
-	.venv/bin/python -m tools.releases 0.4.1 0.3.0
+	.venv/bin/python -m tools.releases previous
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest -rfEs \
-	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py \
-	tests/released/test_stored_data.py $(ARGS)
+	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py $(ARGS)
 
 client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), also behind HAProxy and nginx
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh proxies)" ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} \

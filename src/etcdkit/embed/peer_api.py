@@ -103,7 +103,7 @@ def _check_promoter(server: Server, promoter: Promoter, *, identifies_members: b
     if not auth.is_enabled:
         return
     if not promoter.token and promoter.has_peer_certificate and identifies_members:
-        return  # That member has checked its client. Upstream and earlier releases do not understand PromoterUnknown.
+        return  # That member has checked its client. Upstream does not understand PromoterUnknown.
     user = auth.find_token(promoter.token) if promoter.token else None
     if user is None:
         raise PromoterUnknown

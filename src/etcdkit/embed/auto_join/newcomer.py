@@ -12,8 +12,7 @@ Rules
   * Founding needs a moment at which no listed member had data. Answers come at different times, so all are asked
     twice: a member that shows the same ticket both times had no data in between.
   * Founders must agree on the id, although a disk may change while an answer is on its way. So each needs the
-    proposals of all, and a member changes its proposal only between two attempts. Earlier releases propose nothing:
-    they found first, with the id that follows from the flags, and this member follows.
+    proposals of all, and a member changes its proposal only between two attempts.
   * An id is never used with two disks. A founding id needs a ticket (tickets.py); any other id must come from the
     response to this process's own request. An unused learner of an earlier attempt is removed like an old id.
   * One wrong URL must not lead into a foreign cluster: the members that answer must have their listed names, one

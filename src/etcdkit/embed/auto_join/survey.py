@@ -6,7 +6,6 @@
     GET /members     with data      the members, and the cluster's id in a header
 
 Only a ticket means "no data". Silence, an error or any other answer never does.
-Earlier releases send no token and no proposal, and with data they answer 404 unless they are founders.
 """
 
 from __future__ import annotations

@@ -12,8 +12,8 @@ silence tells nothing: the silent peer may have the only copy of the data. So it
 A member acknowledges entries a moment before its client URLs are committed. If it loses its disk just then, it counts
 as never started, and its vote could elect a peer that lacks those entries. After the read, a quorum has them.
 
-No answer is remembered, because a peer's volume may return. Upstream and earlier releases do not wait, and answer as
-members with data. The same code runs in `etcd` and in the simulator.
+No answer is remembered, because a peer's volume may return. Upstream does not wait, and answers as a member with
+data. The same code runs in `etcd` and in the simulator.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Asks the peers for the facts of `server.datadir.peers`. It decides nothing, and raises no alarm.
 
-GET /self-repair    a Status as JSON; 404 from upstream, from earlier releases, and with the feature gate off
+GET /self-repair    a Status as JSON; 404 from upstream, and with the feature gate off
 """
 
 from __future__ import annotations

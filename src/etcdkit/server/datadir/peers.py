@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from etcdkit.state.members import Member
 
-# It rises only if a known field changes its meaning. Release 0.5.0 sends none.
+# It rises only if a known field changes its meaning.
 STATUS_VERSION: Final = 1
 UNCONFIRMED: Final = "its store is an unconfirmed copy; its log says how to accept that"
 
@@ -37,7 +37,7 @@ class Place:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Status:
-    """A peer's answer. Each new field needs a default, which stands for earlier releases."""
+    """A peer's answer. Each new field needs a default, which stands for the previous release."""
 
     version: int = STATUS_VERSION
     cluster_id: int

@@ -2,7 +2,7 @@
 
     POST /leases            LeaseKeepAliveRequest -> LeaseKeepAliveResponse
     POST /leases/internal   LeaseInternalRequest  -> LeaseInternalResponse
-    POST /leases/batch      see `batch_format`; upstream and releases before 0.5 answer 404
+    POST /leases/batch      see `batch_format`; upstream answers 404
     200; 404: the lease does not exist; 408: the leader has not applied enough yet; any other: it is not the leader
 
 If the leader does not answer, or does not lead any more, the request is sent again, to the same or to the new leader,

@@ -8,7 +8,7 @@ If a member has several URLs, they race for its version. A hash is costly, and a
 these the URLs are tried in order until one answers.
 
 A hash reads the whole store, so its timeout begins again whenever GET /members/hash-steps has a new number. Upstream
-and earlier releases lack that path, and must answer within the timeout.
+lacks that path, and must answer within the timeout.
 
 Upstream: etcdserver/cluster_util.go, etcdserver/corrupt.go.
 """

@@ -79,7 +79,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcdkit_self_repair_last_timestamp_seconds", "gauge", "Unix time of the last such repair; 0 if there was none.", lambda s: s.metrics.self_repair_last_seconds),
     Family("etcdkit_self_repair_unconfirmed", "gauge", "1 while no witness has confirmed the repaired store, and no operator has accepted it.", lambda s: int(s.store_trust.is_unconfirmed)),
     Family("etcdkit_hash_steps_total", "counter", "Steps of HashKV requests. It grows while a hash advances.", lambda s: s.upkeep.maintenance.hash_steps_total),
-    Family("etcdkit_scrub_last_success_timestamp_seconds", "gauge", "Unix time at which a start or the daily scrub last verified the whole store; 0 if it has no checksums.", lambda s: s.upkeep.scrub.last_success_seconds),
+    Family("etcdkit_scrub_last_success_timestamp_seconds", "gauge", "Unix time at which a start or the daily scrub last verified the whole store.", lambda s: s.upkeep.scrub.last_success_seconds),
     # mvcc
     Family("etcd_mvcc_put_total", "counter", "Puts applied by this member.", lambda s: s.store.counters.puts),
     Family("etcd_mvcc_delete_total", "counter", "Deletes applied by this member.", lambda s: s.store.counters.deletes),

@@ -116,7 +116,7 @@ class SnapshotUpload:
         self._connection = connection
         self._sender = reception.known(sender_of(request))
         self._length = int(request.headers.get("content-length", "0") or "0")
-        self._checksum = request.headers.get(CHECKSUM_HEADER)  # None from upstream and from releases up to 0.3.0
+        self._checksum = request.headers.get(CHECKSUM_HEADER)  # None from upstream
         self._format = request.headers.get(NATIVE_HEADER)  # None for bbolt
         self._envelope = bytearray()
         self._file: SnapshotFile | None = None  # Invariant: None until the message has been read and accepted.

@@ -6,7 +6,7 @@ A peer that runs etcdkit also gets the CRC-32C of length and message in a header
 Upstream would keep these bytes in its database, so it gets neither.
 
 A file in the store's own format goes to /raft/snapshot/native, with the format's name in a header. So if the peer was
-replaced by upstream or an older release after it announced that format, it refuses the file.
+replaced by upstream after it announced that format, it refuses the file.
 
 The database is read in pieces, the next one when the peer has taken most of the last: memory use does not depend on
 its size. raft and the owner of the database get the result exactly once.
