@@ -14,6 +14,7 @@ from etcdkit.pb.raft_values import Snapshot
 from etcdkit.server.datadir.offline import open_file
 from etcdkit.server.upgrade.add_checksums import add_checksums
 from etcdkit.server.upgrade.old_layout import has_checksums, mark_without_checksums
+from etcdkit.server.upgrade.old_store import open_environment
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import SCHEMA_KEY, checksum_of
 from etcdkit.storage.backend.pages.file_format import is_lmdb
@@ -38,6 +39,15 @@ def write_old_store(file, content, *, lmdb_version=0):
         for bucket, name in enumerate(buckets.NAMES):
             with env.begin(env.open_db(name), write=True) as txn:
                 txn.cursor().putmulti(content.get(bucket, ()), append=True)
+
+
+def rewrite_as_old(file, *, lmdb_version=0):
+    with open_environment(file) as env:
+        dbs = [env.open_db(name, create=False) for name in buckets.NAMES]
+        with env.begin() as txn:
+            content = {bucket: list(txn.cursor(db)) for bucket, db in enumerate(dbs)}
+    file.unlink()
+    write_old_store(file, content, lmdb_version=lmdb_version)
 
 
 def change_in_place(path, old, new):

@@ -21,13 +21,11 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.server.datadir.refusal import Reason
 from etcdkit.server.upgrade.old_layout import has_checksums, mark_without_checksums
-from etcdkit.server.upgrade.old_store import open_environment
 from etcdkit.server.upgrade.steps import upgrade
 from etcdkit.storage.backend.pages.file_format import read_format
-from etcdkit.storage.schema import buckets
 from tests.support.server.members import files_of, serve, utl
 from tests.support.small_disk import MIB, small_disk
-from tests.support.storage.stored import change_in_place, write_old_store
+from tests.support.storage.stored import change_in_place, rewrite_as_old
 from tests.unit.server.upgrade.old_directories import assert_upgrades, stored_keys, write_split_record
 
 pytestmark = pytest.mark.slow(order=4)
@@ -48,12 +46,7 @@ only_0_3 = pytest.mark.parametrize("old", ["0.3.0"], indirect=True)
 
 def give_work_to_each_step(old):
     store = find_store_file(old)
-    with open_environment(store) as env:
-        dbs = [env.open_db(name, create=False) for name in buckets.NAMES]
-        with env.begin() as txn:
-            content = {bucket: list(txn.cursor(db)) for bucket, db in enumerate(dbs)}
-    store.unlink()
-    write_old_store(store, content, lmdb_version=1)
+    rewrite_as_old(store, lmdb_version=1)
     assert read_format(store) == 3
     write_split_record(old, {"origin_id": 7})
 

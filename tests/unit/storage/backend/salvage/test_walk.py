@@ -12,7 +12,7 @@ from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, OVERFLOW, Page
 from etcdkit.storage.backend.salvage.walk import Gap, Salvage, read_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.support.storage.stored import open_without_checksums
+from tests.support.storage.stored import open_without_checksums, rewrite_as_old
 
 Found = dict[bytes, bytes]
 
@@ -29,7 +29,8 @@ def data(tmp_path: Path) -> Path:
         if number % 1000 == 0:
             backend.flush()
     backend.close()
-    return next(tmp_path.glob("snap/db"))
+    rewrite_as_old(tmp_path / "snap/db")
+    return tmp_path / "snap/db"
 
 
 def read(path: Path) -> tuple[Found, Salvage]:
