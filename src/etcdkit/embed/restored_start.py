@@ -29,6 +29,7 @@ from etcdkit.base.log import log_info
 from etcdkit.embed.auto_join.steps import MustWait, repeat
 from etcdkit.embed.auto_join.survey import NO_DATA_TEXT
 from etcdkit.embed.discovery.dns import find_cluster_in_dns
+from etcdkit.embed.discovery.founders import RESTORED_TEXT
 from etcdkit.embed.sd_notify import extending_start
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.settings.errors import StartError
@@ -50,7 +51,6 @@ from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 DIAL_SECONDS_MAX: Final = 2.0
 ANSWER_SECONDS_MAX: Final = 5.0
 PAUSE_SECONDS_MAX: Final = 0.5
-WAITING_TEXT: Final = "this member was restored without --initial-cluster, and waits for its peers"
 ALONE_TEXT: Final = "this member was restored, and is about to start alone"
 ADVICE: Final = (
     "Restore the same snapshot on every member, and start all with the same --initial-cluster and token. To begin "
@@ -117,8 +117,8 @@ async def _wait_for_all(context: RepairContext, new_cluster: NewCluster) -> None
         if awaited:
             raise MustWait("; ".join(filter(None, reasons)))
 
-    async with _answering(context, WAITING_TEXT, new_cluster.cluster_id):
-        await repeat(attempt, context.log, WAITING_TEXT, pause_seconds_max=PAUSE_SECONDS_MAX, advice=ADVICE)
+    async with _answering(context, RESTORED_TEXT, new_cluster.cluster_id):
+        await repeat(attempt, context.log, RESTORED_TEXT, pause_seconds_max=PAUSE_SECONDS_MAX, advice=ADVICE)
 
 
 async def _check_only_copy(context: RepairContext, facts: Facts) -> None:
@@ -141,7 +141,9 @@ async def _check_only_copy(context: RepairContext, facts: Facts) -> None:
 
     if not former.second_copy_url:
         async with _answering(context, ALONE_TEXT, facts.log.cluster_id):
-            found = await repeat(attempt, context.log, WAITING_TEXT, pause_seconds_max=PAUSE_SECONDS_MAX, advice=ADVICE)
+            found = await repeat(
+                attempt, context.log, RESTORED_TEXT, pause_seconds_max=PAUSE_SECONDS_MAX, advice=ADVICE
+            )
         if not found:
             return
         former = replace(former, second_copy_url=found)

@@ -108,6 +108,18 @@ def test_a_member_that_was_restored_with_all_flags_fits_in_with_its_v2_keys(tmp_
         assert subprocess.check_output([*v2, "get", "--quorum", "old"]) == b"kept\n"
 
 
+def test_a_member_that_got_only_the_db_fits_in(tmp_path):
+    with start_cluster(tmp_path) as cluster:
+        backup = back_up_and_stop(cluster)
+        for member in cluster.members:
+            restore(member, backup)
+        shutil.rmtree(cluster.members[2].data_dir / "member/wal")
+
+        start_all(cluster)
+
+        check_one_cluster(cluster)
+
+
 def test_the_same_guide_with_upstreams_restore(tmp_path):
     with start_cluster(tmp_path) as cluster:
         backup = back_up_and_stop(cluster)
@@ -144,7 +156,7 @@ def test_an_empty_founder_and_restored_members_wait_for_each_other(tmp_path):
         start_until(restored, WAITS)
         for member in empty:
             shutil.rmtree(member.data_dir)
-            start_until(member, f"m0 ({restored.peer_url}: HTTP status 503)")
+            start_until(member, f"m0 ({restored.peer_url}: it was restored with other data or flags)")
         wait_until(lambda: restored.count("m1 has no data"), restored.running.log_tail)
 
         for member in empty:
@@ -340,7 +352,7 @@ def test_members_that_got_only_the_db_of_different_restores_reject_each_other(tm
             member.start(wait=False)
 
         odd = cluster.members[2]
-        wait_until(lambda: odd.count(OTHER_CLUSTER) or odd.count("was not founded with"), odd.running.log_tail)
+        wait_until(lambda: odd.count(OTHER_CLUSTER) or odd.count("began with other data"), odd.running.log_tail)
         odd.stop()
         restore(odd, backup, *flags_of(odd))
         odd.start()

@@ -42,6 +42,7 @@ from etcdkit.state.members import Member
 # As often as Raft dials a peer that is down. The cluster's first start is later by up to this time.
 ASK_PAUSE_SECONDS: Final = 0.1
 WAITING_TEXT: Final = "this member has no data, and waits for its peers before it bootstraps the cluster"
+RESTORED_TEXT: Final = "this member was restored without --initial-cluster, and waits for its peers"
 ADVICE: Final = (
     "Start every member of --initial-cluster. To begin with fewer, list only those, and use `etcdctl member add` later"
 )
@@ -52,7 +53,7 @@ VOLUME_APPEARED: Final = "the data directory has got a log during the start, as 
 class _Reply:
     peer: Member
     url: str = ""
-    cluster: RemoteCluster | None = None  # None without `error`: the peer has no data
+    cluster: RemoteCluster | None = None  # None without `error`: the peer has no data, or only what this member has
     error: str = ""
 
 
@@ -98,13 +99,21 @@ class Founder:
     def _check_all_answer(self, replies: Sequence[_Reply]) -> None:
         for reply in replies:
             if reply.cluster is not None and not self._is_own_cluster(reply):
-                raise MustWait(
-                    f"{reply.peer.name} is in cluster {format_id(reply.cluster.cluster_id)}, which was not founded "
-                    "with this member's flags, or has removed it. Compare --initial-cluster and its token; to join "
-                    "that cluster, use `etcdctl member add` and --initial-cluster-state=existing"
-                )
+                raise MustWait(self._describe_other(reply.peer, reply.cluster))
         if silent := [f"{reply.peer.name} ({reply.error})" for reply in replies if reply.error]:
             raise MustWait(f"no answer from {', '.join(silent)}, which may have the cluster's data")
+
+    def _describe_other(self, peer: Member, cluster: RemoteCluster) -> str:
+        place = f"{peer.name} is in cluster {format_id(cluster.cluster_id)}"
+        if any(member.id == self._planned.member_id for member in cluster.members):
+            return (
+                f"{place}, which lists this member, but began with other data or flags, as after a restore. Restore "
+                "the same snapshot here, or start without data and with --initial-cluster-state=existing"
+            )
+        return (
+            f"{place}, which was not founded with this member's flags, or has removed it. Compare --initial-cluster "
+            "and its token; to join that cluster, use `etcdctl member add` and --initial-cluster-state=existing"
+        )
 
     def _is_own_cluster(self, reply: _Reply) -> bool:
         if reply.cluster is None or reply.cluster.cluster_id != self._planned.cluster_id:
@@ -133,6 +142,10 @@ class Founder:
             # Any other 503 may come from a member that has a log, and repairs its store.
             if answer.status == 503 and answer.body.strip() == NO_DATA_TEXT.encode():
                 return _Reply(peer=peer)
+            if answer.status == 503 and answer.body.strip() == RESTORED_TEXT.encode():
+                # It has had no election. The ids are equal if this member has the `db` of the same restore.
+                is_same = answer.headers.get(CLUSTER_ID_HEADER) == format_id(self._planned.cluster_id)
+                return _Reply(peer=peer, error="" if is_same else f"{url}: it was restored with other data or flags")
             if answer.status != 200:
                 return _Reply(peer=peer, error=f"{url}: HTTP status {answer.status}")
             members, cluster_id = read_members(answer.body), int(answer.headers[CLUSTER_ID_HEADER], 16)

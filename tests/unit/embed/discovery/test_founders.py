@@ -7,7 +7,7 @@ import pytest
 
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.auto_join.steps import MustWait
-from etcdkit.embed.discovery.founders import Founder
+from etcdkit.embed.discovery.founders import RESTORED_TEXT, Founder
 from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch
@@ -35,6 +35,10 @@ def peer(*answers, read=None):
     return {"/members": list(answers), **({"/downgrade/enabled": [HttpAnswer(read, {}, b"false")]} if read else {})}
 
 
+def restored(cluster_id):
+    return peer(HttpAnswer(503, {"x-etcd-cluster-id": f"{cluster_id:x}"}, RESTORED_TEXT.encode()))
+
+
 def attempt(*, a, b, has_log=False):
     asked = []
 
@@ -51,6 +55,7 @@ def attempt(*, a, b, has_log=False):
 
 STARTS = {
     "all are empty": (EMPTY, EMPTY),
+    "one waits with the same restored data": (restored(PLANNED.cluster_id), EMPTY),
     "one has just founded": (peer(members()), EMPTY),
     "both have just founded": (peer(members()), peer(members())),
     "a quorum runs, and one is silent": (peer(members("a", "b"), read=200), SILENT),
@@ -75,7 +80,8 @@ WAITS = {
     "one repairs its store": (EMPTY, peer(HttpAnswer(503, {}, b"this member is repairing")), "HTTP status 503"),
     "one is no member": (EMPTY, peer(HttpAnswer(200, {}, b"<html>")), "not that of a member"),
     "one has only joined": (EMPTY, peer(members(listed=())), "no log entries yet"),
-    "one was restored": (EMPTY, peer(members(cluster_id=0xABC)), "b is in cluster abc"),
+    "one was restored": (EMPTY, peer(members(cluster_id=0xABC)), "b is in cluster abc, which lists this member"),
+    "one waits with other restored data": (EMPTY, restored(0xABC), "was restored with other data"),
     "one was forced to go on alone": (EMPTY, peer(members("b", listed=["b"]), read=200), "or has removed it"),
     "it is removed during the read": (peer(members("a"), members("a", listed="ab"), read=200), SILENT, "from b "),
     "the others have yet to elect": (peer(members("a")), peer(members()), "has no leader yet: a, b"),
