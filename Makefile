@@ -93,8 +93,8 @@ test-all:             ## test, then test-rest
 	$(MAKE) test
 	$(MAKE) test-rest
 
-browser: dev          ## the dashboard in Chromium, each view and action, on etcdkit and upstream: 2 minutes
-	.venv/bin/python -m pytest tests/e2e/dashboard/test_dashboard.py tests/e2e/dashboard/test_dashboard_tls.py $(ARGS)
+browser: dev          ## the dashboard in Chromium, each view and action, on etcdkit and upstream: 5 minutes
+	.venv/bin/python -m pytest tests/e2e/dashboard $(ARGS)
 
 scenarios: dev        ## replay the raft scenario files below DIR (default: those of etcd-io/raft, which test-rest fetches)
 	.venv/bin/python tools/scenarios.py $(DIR)
@@ -151,7 +151,7 @@ campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS
 
 client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), also behind HAProxy and nginx
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh proxies)" ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} \
-	.venv/bin/python -m pytest tests/e2e/client/test_client_campaign.py $(ARGS)
+	.venv/bin/python -m pytest tests/e2e/client/test_client_campaign.py tests/e2e/client/test_service_campaign.py $(ARGS)
 
 backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)
 	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/archives/test_archive_model.py
