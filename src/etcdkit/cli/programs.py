@@ -1,7 +1,7 @@
 """The programs that need the libraries of a server. `pip install .` leaves these libraries out.
 
-Without them `etcd` and `etcdutl` run the program of that name that they hide on the PATH. If there is none, they say in
-one line what to install, and so do the few commands of `etcdctl` that work on files of a server.
+Without them `etcd` and `etcdutl` run the program of that name that they hide on the PATH, and say so. If there is none,
+they say in one line what to install, and so do the few commands of `etcdctl` that work on files of a server.
 """
 
 from __future__ import annotations
@@ -10,11 +10,12 @@ import os
 import signal
 import sys
 from contextlib import suppress
+from importlib.util import find_spec
 from typing import Final, NoReturn
 
 from etcdkit.base.host.processor import find_processor_fault
 from etcdkit.cli.common.signals import exit_on_termination
-from etcdkit.embed.libraries import advice_before, lacks_server_libraries
+from etcdkit.embed.libraries import advice_before
 
 # The programs that were tried in this process. A shim, as of pyenv, could otherwise lead back to one for ever.
 TRIED_VARIABLE: Final = "ETCDKIT_TRIED_PROGRAMS"
@@ -52,7 +53,7 @@ def list_on_path(program: str) -> list[str]:
     return [path for path in dict.fromkeys(paths) if os.path.isfile(path) and os.access(path, os.X_OK)]
 
 
-def _maybe_run_hidden(program: str) -> None:
+def _maybe_run_hidden(program: str, advice: str) -> None:
     """Become the next program of that name on the PATH. If this one is not on the PATH, it hides none."""
     own, paths = os.path.realpath(sys.argv[0]), list_on_path(program)
     targets = [os.path.realpath(path) for path in paths]
@@ -62,6 +63,7 @@ def _maybe_run_hidden(program: str) -> None:
     for path in paths[targets.index(own) :]:
         if os.path.realpath(path) not in tried:
             tried.append(os.path.realpath(path))
+            print(f"Running {path} instead. etcdkit's {advice}", file=sys.stderr, flush=True)
             ignored = signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and the program would, too
             with suppress(OSError):
                 os.execve(path, [path, *sys.argv[1:]], {**os.environ, TRIED_VARIABLE: os.pathsep.join(tried)})
@@ -71,7 +73,8 @@ def _maybe_run_hidden(program: str) -> None:
 def _check_machine(program: str) -> None:
     """End the process with one line if a library is missing, or the processor is not supported."""
     if advice := find_processor_fault(program) or advice_before(program):
-        if sys.platform != "win32" and lacks_server_libraries():
-            _maybe_run_hidden(program)
+        # With lmdb, a server was installed here, and another program cannot read its data directories.
+        if sys.platform != "win32" and find_spec("lmdb") is None:
+            _maybe_run_hidden(program, advice)
         print(advice, file=sys.stderr)
         sys.exit(1)

@@ -133,11 +133,16 @@ def test_a_working_program_later_on_the_path_runs(run, tmp_path, program):
     def start(*folders):
         path = ":".join(str(tmp_path / folder) for folder in folders)
         done = run("import os, sys; os.execv(sys.argv[1], sys.argv[1:])", f"client/{program} --version", PATH=path)
-        return done.returncode, done.stdout, done.stderr.partition(":")[0]
+        return done.returncode, done.stdout, done.stderr.splitlines()[-1].partition(":")[0]
 
-    assert start("client", "other-client", "client", "shim", "broken", "full") == (7, "full --version\n", "")
+    advice = f"{program} needs the libraries of a server"
+    notice = f"Running {tmp_path}/full/{program} instead. etcdkit's {advice}"
+    assert start("client", "other-client", "client", "shim", "broken", "full") == (7, "full --version\n", notice)
     for folders in (("client", "other-client", "shim"), ("full", "client"), ("full",)):
-        assert start(*folders) == (1, "", f"{program} needs the libraries of a server")
+        assert start(*folders) == (1, "", advice)
+
+    (tmp_path / "libraries/lmdb.py").touch()  # an installation of a server that is only incomplete
+    assert start("client", "full") == (1, "", advice)
 
 
 def test_other_missing_modules_are_bugs() -> None:
