@@ -22,7 +22,7 @@ def check_standby(facts: ClusterFacts) -> Iterator[Finding]:
     if standby is None:
         yield from _check_absence(facts)
     elif not standby.member.isLearner:
-        if len(facts.voters) > 1:  # Otherwise it has taken over.
+        if _has_spare_vote(facts):
             etcdctl = facts.etcdctl(*(each.endpoint for each in facts.voters if each.works and each is not standby))
             command = f"{etcdctl} member remove {format_id(standby.member.ID)} && {etcdctl} {_ADD}  # {_STEPS}"
             text = "The standby is a voter, so the quorum depends on the second site."
@@ -40,6 +40,11 @@ def find_lag(facts: ClusterFacts) -> int | None:
     if not any(each.status is not None and each.works for each in facts.voters):
         return None
     return max(facts.lag_of(standby), 0)
+
+
+def _has_spare_vote(facts: ClusterFacts) -> bool:
+    """An odd number of voters needs each of them, whatever its name. With a learner, the number is about to change."""
+    return len(facts.voters) % 2 == 0 and len(facts.voters) == len(facts.members)
 
 
 def _check_absence(facts: ClusterFacts) -> Iterator[Finding]:
