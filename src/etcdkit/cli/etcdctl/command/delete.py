@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import select
 import sys
 import time
 from typing import Final
@@ -21,6 +22,8 @@ from etcdkit.client.rpc.request import delete_request
 from etcdkit.pb import rpc_pb2 as rpc
 
 DECLINED_TEXT: Final = "nothing was deleted. Use one `del` for each key, or --range for a range"
+# A script may run on a terminal at which nobody types, as in `docker run -t`.
+ANSWER_SECONDS: Final = 30
 
 
 def run(session: Session) -> None:
@@ -66,6 +69,10 @@ def _confirm(session: Session, key: str, end: str) -> None:
         count = "unknown"
     keys = f"all keys from {quote_text(key)} up to, but without, {quote_text(end)}"
     session.print_error(f"Delete {keys} (count: {count})? [y/N] ")
+    # On Windows, `select` takes only sockets.
+    if sys.platform != "win32" and not select.select([sys.stdin], [], [], ANSWER_SECONDS)[0]:
+        session.print_error("\n")
+        raise Exit(ERROR, f"no answer in {ANSWER_SECONDS} seconds, so {DECLINED_TEXT}")
     if sys.stdin.buffer.readline().strip().lower() not in (b"y", b"yes"):
         raise Exit(ERROR, DECLINED_TEXT)
 
