@@ -143,3 +143,14 @@ def test_an_election_is_no_loss_and_no_wait_outlasts_the_quorum(tmp_path):
                 assert (code, out) == (1, "") and err.endswith("Error: context canceled\n")
                 code, _, err = finish(second)
                 assert code == 0 and "the lock was not released" in err
+
+
+def test_a_python_without_ctypes_runs_and_stops_the_command(server, client, tmp_path):
+    (tmp_path / "sitecustomize.py").write_text('import sys; sys.modules["_ctypes"] = None')
+    launcher = ["env", f"PYTHONPATH={tmp_path}"]
+    with locking(server.endpoint, "plain", "sleep 600 & echo ran; wait", launcher=launcher) as process:
+        assert process.stdout.readline() == "ran\n"
+        client.delete_prefix("plain/")
+        code, _, err = finish(process)  # `sleep` holds the pipes open until it ends
+
+    assert code == 1 and "it and its children have ended" in err

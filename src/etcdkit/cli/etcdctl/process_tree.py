@@ -2,7 +2,7 @@
 
 The command stays in etcdctl's process group. In a group of its own it would get no Ctrl-C, and could not ask for a
 password at the terminal. So its processes are found by their parents. On Linux, this process adopts those whose parent
-has ended; elsewhere they are out of reach.
+has ended; elsewhere, and on a Python without ctypes, they are out of reach.
 """
 
 from __future__ import annotations
@@ -32,12 +32,9 @@ class ProcessTree:
     """Starts the command, or raises ChildError. This process must start no others while it runs."""
 
     def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
-        self._strangers: Collection[int] = ()
-        if sys.platform == "linux":
-            import ctypes
-
-            self._strangers = _find_descendants([os.getpid()], ())  # of a shell that has run `exec etcdctl`
-            ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1))
+        self._adopts = sys.platform == "linux" and _adopt_orphans()
+        # The children of a shell that has run `exec etcdctl`.
+        self._strangers = _find_descendants([os.getpid()], ()) if self._adopts else []
         self._command = start_child(command, environment)
 
     @property
@@ -72,9 +69,19 @@ class ProcessTree:
         """Return parents before their children: a shell must not go on to its next step when a child ends."""
         command = [self._command.pid] if self._command.returncode is None else []
         # Without adoption, a known process may have lost its parent. Without a list of processes, only one is known.
-        roots = [os.getpid()] if sys.platform == "linux" else [*command, *known]
+        roots = [os.getpid()] if self._adopts else [*command, *known]
         found = _find_descendants(roots, self._strangers)
         return [pid for pid in dict.fromkeys([*command, *found]) if pid != os.getpid()]
+
+
+def _adopt_orphans() -> bool:
+    """Become the parent of each descendant whose own parent ends. Return whether that is possible."""
+    try:
+        import ctypes
+    except ImportError:  # Python was built without libffi.
+        return False
+    ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1))
+    return True
 
 
 def _send(pids: Sequence[int], number: int) -> None:
