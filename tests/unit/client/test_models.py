@@ -1,11 +1,11 @@
 """Keys become a model, and no error shows a value."""
 
 import traceback
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
 from enum import Enum
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 from uuid import UUID
 
 import pydantic
@@ -121,3 +121,23 @@ def test_an_error_names_the_key_and_hides_the_value(model, values, message):
 def test_the_model_is_a_class_with_fields(model):
     with pytest.raises(TypeError, match="a dataclass"):
         Converter(model, "config/")
+
+
+def test_a_key_with_keys_below_it_is_ignored_without_a_field():
+    values = dict.fromkeys(["db/port", "notes", "notes/today", "notes/old/a", "db/x", "db/x/y"], b"1")
+
+    assert Converter(Config, "config/").convert(values) == Config(Database(1))
+
+
+@pytest.mark.parametrize(
+    "model",
+    [
+        make_dataclass("Loose", [("db", Any)], slots=True),
+        make_dataclass("Table", [("db", dict[str, Any])]),
+        make_dataclass("Texts", [("db", dict[str, str])]),
+        pydantic.create_model("Open", __config__=pydantic.ConfigDict(extra="allow")),
+    ],
+)
+def test_a_key_with_keys_below_it_fits_no_field(model):
+    with pytest.raises(InvalidSettings, match="'config/db/x': it has a value, and also keys below it"):
+        Converter(model, "config/").convert({"db/x": b"1", "db/x/y": b"2"})
