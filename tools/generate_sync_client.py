@@ -31,6 +31,7 @@ WORDS: Final = (
     (r"(?s)^ *# async only\n.*?# end\n", ""),
     (r"^(from typing import .*), overload  # async only$", r"\1"),
     (r"^(from collections.abc import .*)Awaitable, ", r"\1"),
+    (r"\bAwaitable\[(\w+)\]", r"\1"),
     (r"\bawait ", ""),
     (r"\basync (def|with|for)\b", r"\1"),
     (r"\b__a(enter|exit|iter)__", r"__\1__"),

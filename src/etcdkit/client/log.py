@@ -23,11 +23,11 @@ def logger() -> logging.Logger:
     return found
 
 
-def settings_logger() -> logging.Logger:
+def visible_logger(name: str) -> logging.Logger:
     """It has no handler, so `logging` writes its warnings to standard error until the program configures one."""
     import logging
 
-    return logging.getLogger("etcdkit.settings")
+    return logging.getLogger(name)
 
 
 def log_retry(path: bytes, error: EtcdError) -> None:

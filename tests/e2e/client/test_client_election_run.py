@@ -1,10 +1,13 @@
 """`election.run` calls its work while it leads, and again after each loss."""
 
 import asyncio
+import logging
 
 import pytest
 
 from etcdkit import AsyncClient, Client, Closed
+from etcdkit.client.aio import election as aio_election
+from etcdkit.client.sync import election as sync_election
 from etcdkit.testing import Link
 from tests.support.client_halves import HALVES, beside, done, in_loop, until_count
 from tests.support.patience import PATIENCE_SECONDS
@@ -17,15 +20,22 @@ def client(request, etcd_env):
     return HALVES[request.param](timeout=PATIENCE_SECONDS)
 
 
+def as_work(client, function):
+    async def work(leadership):
+        return function(leadership)
+
+    return work if isinstance(client, AsyncClient) else function
+
+
 @in_loop
 async def test_the_result_and_exceptions_are_passed_on(client):
     def fail(leadership):
         raise TimeoutError("of the work")
 
     election = client.election("leader")
-    assert await done(election.run("a", lambda leadership: leadership.revision)) > 0
+    assert await done(election.run("a", as_work(client, lambda leadership: leadership.revision))) > 0
     with pytest.raises(TimeoutError, match="of the work"):
-        await done(election.run("a", fail))
+        await done(election.run("a", as_work(client, fail)))
     with pytest.raises(TypeError, match="work must be a function"):
         await done(election.run("a", None))
     assert await done(election.leader()) is None
@@ -104,21 +114,44 @@ async def test_close_ends_a_campaign(client, etcd):
 
 
 @pytest.mark.parametrize("half", HALVES)
-def test_a_campaign_waits_for_the_cluster(half, etcd_server, caplog):
+def test_a_campaign_waits_for_the_cluster(half, etcd_server, caplog, monkeypatch):
+    module = aio_election if HALVES[half] is AsyncClient else sync_election
+    pause, pauses = module._pause, []
+    monkeypatch.setattr(module, "_pause", lambda scope: pauses.append(scope) or pause(scope))
+    monkeypatch.setattr(module, "monotonic", lambda: 0.0)
+
     async def scenario(link):
         client = HALVES[half](link.endpoint, timeout=0.5)
 
         async def run():
-            return await done(client.election("waits").run("a", lambda leadership: "led"))
+            return await done(client.election("waits").run("a", as_work(client, lambda leadership: "led")))
 
         running = beside(client, run())
-        while "campaigning again" not in caplog.text:
+        while len(pauses) < 3:
             assert not running.done()
             await asyncio.sleep(0.05)
         link.heal()
         assert await running == "led"
         await done(client.close())
 
-    with Link(etcd_server.endpoint) as link, caplog.at_level("INFO", "etcdkit.client"):
+    with Link(etcd_server.endpoint) as link:
         link.cut()
         asyncio.run(scenario(link))
+
+    assert [each.levelname for each in caplog.records if each.name == "etcdkit.election"] == ["WARNING"]
+    assert not logging.getLogger("etcdkit.election").handlers  # so Python prints it by default
+
+
+def test_the_asynchronous_client_refuses_blocking_work(etcd_env):
+    async def scenario():
+        async with AsyncClient(timeout=PATIENCE_SECONDS) as client:
+            with pytest.raises(TypeError, match="work must return an awaitable"):
+                await client.election("leader").run("a", lambda leadership: "done")
+            assert await client.count("leader/") == 0
+
+    asyncio.run(scenario())
+
+
+def test_the_synchronous_client_refuses_work_that_returns_a_coroutine(etcd):
+    with pytest.raises(TypeError, match="Client cannot run a coroutine function"):
+        etcd.election("leader").run("a", lambda leadership: asyncio.sleep(0))

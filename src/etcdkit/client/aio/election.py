@@ -6,25 +6,29 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing
 
 # sync: from inspect import iscoroutinefunction
-from typing import Self, overload  # async only
+from time import monotonic
+from typing import Final, Self
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.lease import RETRY_SECONDS
 from etcdkit.client.aio.lock import AsyncLock
 from etcdkit.client.aio.places import follow_first, read_places
-from etcdkit.client.aio.runtime import AsyncFlag, AsyncOutcome, Value, cancel_when, resolve
+from etcdkit.client.aio.runtime import AsyncFlag, Value, cancel_when, resolve
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.core.failure import is_transient
 from etcdkit.client.durations import Duration, Ttl
 from etcdkit.client.errors import LeaseLost
-from etcdkit.client.log import logger
+from etcdkit.client.log import logger, visible_logger
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import KeyValue
+
+# How often a campaign says that it cannot reach the cluster.
+WARNING_SECONDS: Final = 60.0
 
 
 class AsyncLeadership(AsyncLock):
@@ -54,13 +58,16 @@ class _PatientLeadership(AsyncLeadership):
 
     async def __aenter__(self) -> Self:
         scope = AsyncScope(self._client)
+        warn_at = monotonic()
         while True:
             try:
                 return await super().__aenter__()
             except EtcdError as error:
                 if not is_transient(error):
                     raise
-                logger().info("campaigning again in %r after: %s", self._name, error)
+                if monotonic() >= warn_at:
+                    warn_at = monotonic() + WARNING_SECONDS
+                    visible_logger("etcdkit.election").warning("campaigning again in %r after: %s", self._name, error)
             await _pause(scope)
 
 
@@ -96,17 +103,7 @@ class AsyncElection:
         """
         return AsyncLeadership(self._client, self._name, ttl, timeout, value)
 
-    # async only
-    @overload
-    async def run(
-        self, value: Text, work: Callable[[AsyncLeadership], Awaitable[Value]], *, ttl: Ttl = ...
-    ) -> Value: ...
-
-    @overload
-    async def run(self, value: Text, work: Callable[[AsyncLeadership], Value], *, ttl: Ttl = ...) -> Value: ...
-
-    # end
-    async def run(self, value: Text, work: Callable[[AsyncLeadership], AsyncOutcome[Value]], *, ttl: Ttl = 10) -> Value:
+    async def run(self, value: Text, work: Callable[[AsyncLeadership], Awaitable[Value]], *, ttl: Ttl = 10) -> Value:
         """Campaign, call `work` as the leader, and return its result. After a loss, campaign and call it again.
 
         ```python
@@ -124,7 +121,8 @@ class AsyncElection:
         so there `work` must check `lost`. Either can be too late: only writes with `when=leadership.is_held` are safe.
 
         It is also a loss if `work` raises LeaseLost, or returns after the leadership was lost. Any other exception of
-        `work` is passed on. A campaign waits while the cluster cannot be reached, and raises Closed after `close`.
+        `work` is passed on. A campaign waits and warns while the cluster cannot be reached, and raises Closed after
+        `close`.
         """
         if not callable(work):
             raise TypeError(f"work must be a function that takes the leadership, not {type(work).__name__}")
@@ -135,7 +133,12 @@ class AsyncElection:
             try:
                 leadership = _PatientLeadership(self._client, self._name, ttl, None, value)
                 async with leadership, cancel_when(leadership.lost):
-                    return await resolve(work(leadership))
+                    outcome = work(leadership)
+                    # async only
+                    if not isinstance(outcome, Awaitable):  # Blocking work keeps the lease from being renewed.
+                        raise TypeError("work must return an awaitable: define it with `async def`, or use Client")
+                    # end
+                    return await resolve(outcome)
             except* LeaseLost:  # also from a task group of the work
                 logger().warning("the leadership of %r is lost: campaigning again", self._name)
             await _pause(scope)

@@ -21,7 +21,7 @@ from etcdkit.client.aio.runtime import resolve
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.durations import Duration
 from etcdkit.client.errors import InvalidSettings
-from etcdkit.client.log import settings_logger
+from etcdkit.client.log import visible_logger
 from etcdkit.client.models import Converter, Model
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import Event, KeyValue
@@ -111,7 +111,7 @@ class AsyncSettings(Generic[Model]):
             if self._good is None:
                 raise
             if is_new:
-                settings_logger().warning("%s. The last valid settings stay in use", error)
+                visible_logger("etcdkit.settings").warning("%s. The last valid settings stay in use", error)
         self._converted = found
 
     async def _report(self, events: list[Event]) -> None:

@@ -6,25 +6,29 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
 from inspect import iscoroutinefunction
-from typing import Self
+from time import monotonic
+from typing import Final, Self
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import is_transient
 from etcdkit.client.durations import Duration, Ttl
 from etcdkit.client.errors import LeaseLost
-from etcdkit.client.log import logger
+from etcdkit.client.log import logger, visible_logger
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.lease import RETRY_SECONDS
 from etcdkit.client.sync.lock import Lock
 from etcdkit.client.sync.places import follow_first, read_places
-from etcdkit.client.sync.runtime import Flag, Outcome, Value, cancel_when, resolve
+from etcdkit.client.sync.runtime import Flag, Value, cancel_when, resolve
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.values import KeyValue
+
+# How often a campaign says that it cannot reach the cluster.
+WARNING_SECONDS: Final = 60.0
 
 
 class Leadership(Lock):
@@ -54,13 +58,16 @@ class _PatientLeadership(Leadership):
 
     def __enter__(self) -> Self:
         scope = Scope(self._client)
+        warn_at = monotonic()
         while True:
             try:
                 return super().__enter__()
             except EtcdError as error:
                 if not is_transient(error):
                     raise
-                logger().info("campaigning again in %r after: %s", self._name, error)
+                if monotonic() >= warn_at:
+                    warn_at = monotonic() + WARNING_SECONDS
+                    visible_logger("etcdkit.election").warning("campaigning again in %r after: %s", self._name, error)
             _pause(scope)
 
 
@@ -96,7 +103,7 @@ class Election:
         """
         return Leadership(self._client, self._name, ttl, timeout, value)
 
-    def run(self, value: Text, work: Callable[[Leadership], Outcome[Value]], *, ttl: Ttl = 10) -> Value:
+    def run(self, value: Text, work: Callable[[Leadership], Value], *, ttl: Ttl = 10) -> Value:
         """Campaign, call `work` as the leader, and return its result. After a loss, campaign and call it again.
 
         ```python
@@ -114,7 +121,8 @@ class Election:
         so there `work` must check `lost`. Either can be too late: only writes with `when=leadership.is_held` are safe.
 
         It is also a loss if `work` raises LeaseLost, or returns after the leadership was lost. Any other exception of
-        `work` is passed on. A campaign waits while the cluster cannot be reached, and raises Closed after `close`.
+        `work` is passed on. A campaign waits and warns while the cluster cannot be reached, and raises Closed after
+        `close`.
         """
         if not callable(work):
             raise TypeError(f"work must be a function that takes the leadership, not {type(work).__name__}")
@@ -125,7 +133,8 @@ class Election:
             try:
                 leadership = _PatientLeadership(self._client, self._name, ttl, None, value)
                 with leadership, cancel_when(leadership.lost):
-                    return resolve(work(leadership))
+                    outcome = work(leadership)
+                    return resolve(outcome)
             except* LeaseLost:  # also from a task group of the work
                 logger().warning("the leadership of %r is lost: campaigning again", self._name)
             _pause(scope)

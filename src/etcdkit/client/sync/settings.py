@@ -18,7 +18,7 @@ from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.durations import Duration
 from etcdkit.client.errors import InvalidSettings
-from etcdkit.client.log import settings_logger
+from etcdkit.client.log import visible_logger
 from etcdkit.client.models import Converter, Model
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.mirror import Mirror
@@ -111,7 +111,7 @@ class Settings(Generic[Model]):
             if self._good is None:
                 raise
             if is_new:
-                settings_logger().warning("%s. The last valid settings stay in use", error)
+                visible_logger("etcdkit.settings").warning("%s. The last valid settings stay in use", error)
         self._converted = found
 
     def _report(self, events: list[Event]) -> None:
