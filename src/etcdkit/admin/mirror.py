@@ -68,10 +68,11 @@ class MirrorJob:
         """
         now = self._source.kv.get(self._prefix or ZERO_BYTE, count_only=True, timeout=None).header
         extra = self._find_extra(now.revision)
-        if first_revision > 1:  # The changes will delete the keys that the source had until then.
-            extra = (key for key in extra if not self._has_existed(key, first_revision - 1))
+        if first_revision > 1:  # The changes will delete the keys that the source had before and after the first one.
+            revisions = (first_revision - 1, first_revision)
+            extra = (key for key in extra if not any(self._has_existed(key, each) for each in revisions))
         if extra_keys is ExtraKeys.PRUNE:
-            self._prune(extra, now.cluster_id)
+            self._prune(extra, now.revision, now.cluster_id)
         elif extra_keys is ExtraKeys.REFUSE:
             _refuse(extra)
         if first_revision <= 1:
@@ -103,7 +104,13 @@ class MirrorJob:
         except (Compacted, FutureRev):
             return False
 
-    def _prune(self, extra: Iterable[bytes], cluster_id: int) -> None:
+    def _prune(self, extra: Iterator[bytes], revision: int, cluster_id: int) -> None:
+        is_source_empty = next(_read(self._source, self._prefix, revision, keys_only=True), None) is None
+        if is_source_empty and next(extra, None) is not None:
+            raise AdminError(
+                "the source has no keys under --prefix, so --prune would empty the destination. Nothing was written. "
+                "Check the prefix and the endpoints. If they are right, delete the keys with `etcdctl del`"
+            )
         if self._prefix != self._new_prefix and self._prefix.startswith(self._new_prefix):
             header = self._destination.kv.get(self._prefix, count_only=True, timeout=None).header
             if header.cluster_id == cluster_id:

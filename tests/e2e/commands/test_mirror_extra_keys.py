@@ -73,3 +73,26 @@ def test_the_source_is_never_pruned(servers, clients):
         make_mirror(servers[0], servers[0], "--no-dest-prefix", "--prune")
 
     assert len(content(clients[0])) == 5
+
+
+def test_an_empty_source_prunes_nothing(servers, clients):
+    source, destination = clients
+    make_mirror(*servers)
+    source.delete_prefix("a/")
+
+    with pytest.raises(Exit, match="--prune would empty the destination"):
+        make_mirror(*servers, "--prune")
+    assert len(content(destination)) == 5
+
+    destination.delete_prefix("a/")
+    make_mirror(*servers, "--prune")
+
+
+def test_a_key_that_the_first_revision_creates_is_not_extra(servers, clients):
+    created_at = clients[0].put("a/6", "new")
+    make_mirror(*servers)
+    clients[0].delete("a/6")
+
+    make_mirror(*servers, f"--rev={created_at}")
+
+    assert clients[1].get("a/6")  # until the changes delete it
