@@ -54,6 +54,10 @@ OUTPUT_KEYS: Final = ("debug", "hex", "write-out")
 CONNECTION_VARIABLES: Final = tuple(
     "ETCDCTL_" + key.upper().replace("-", "_") for key in KINDS if key not in (*OUTPUT_KEYS, PASSWORD_FILE)
 )
+# These choose a cluster, or a way into it. Time limits and sizes fit any cluster.
+_CLUSTER_VARIABLES: Final = tuple(
+    name for name in CONNECTION_VARIABLES if not name.endswith(("_TIME", "_TIMEOUT", "_BYTES"))
+)
 # The keys that would win over a given setting, or would be combined with it wrongly.
 _REPLACED_BY: Final = {
     "user": (*SECRET_KEYS, PASSWORD_FILE),
@@ -75,21 +79,32 @@ def read_context(
         raise ValueError(f"{file.path}: context {name!r} needs endpoints or discovery-srv")
     if file.exposure:
         warn(file.exposure)
-    if ignored := rival_variables(name, environment):
+    if ignored := sorted(filter(environment.get, CONNECTION_VARIABLES)):
         warn(f"context {name!r} ignores {', '.join(ignored)}")
     replaced = {*given, *(key for flag in given for key in _REPLACED_BY.get(flag, ()))}
     settings = {key: text for key, text in settings.items() if key not in replaced}
     if path := settings.pop(PASSWORD_FILE, ""):
         settings["password"] = _read_password_file(path, f"{file.path}: context {name!r}: {PASSWORD_FILE}")
+        if _others_can_read(os.stat(path).st_mode):
+            warn(f"{path} has a password, and other users can read it; restrict it with chmod 600")
     return settings
 
 
-def rival_variables(name: str, environment: Mapping[str, str]) -> list[str]:
-    """Return the variables that are set, and describe another connection than this context."""
-    rivals = [variable for variable in CONNECTION_VARIABLES if environment.get(variable)]
-    if environment.get("ETCDCTL_CONTEXT", "") not in ("", name):
-        rivals.append("ETCDCTL_CONTEXT")
-    return sorted(rivals)
+def rival_variables(environment: Mapping[str, str]) -> list[str]:
+    """Return the variables that are set, and could mean another cluster than a context does."""
+    return sorted(filter(environment.get, _CLUSTER_VARIABLES))
+
+
+def names_servers(name: str, endpoints: Iterable[str], dns: Mapping[str, str], environment: Mapping[str, str]) -> bool:
+    """Return whether a context lists all these endpoints, and has the same values for these flags of DNS discovery."""
+    settings = ContextFile(environment).settings(name)
+    listed = {Endpoint(text).address for text in settings.get("endpoints", "").split(",")}
+    has_endpoints = all(Endpoint(text).address in listed for text in endpoints)
+    return has_endpoints and all(settings.get(flag, "") == text for flag, text in dns.items())
+
+
+def _others_can_read(mode: int) -> bool:
+    return sys.platform != "win32" and bool(mode & 0o044)  # On Windows, the mode does not tell who can read.
 
 
 def _read_password_file(path: str, place: str) -> str:
@@ -141,7 +156,7 @@ class ContextFile:
     @property
     def exposure(self) -> str:
         """The warning if other users can read a secret in the file; otherwise empty."""
-        if sys.platform == "win32" or not self._mode & 0o044:  # On Windows, the mode does not tell who can read.
+        if not _others_can_read(self._mode):
             return ""
         if any(table.keys() & SECRET_KEYS or ":" in str(table.get("user")) for table in self.tables.values()):
             return f"{self.path} has a password or token, and other users can read it; restrict it with chmod 600"

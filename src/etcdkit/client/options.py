@@ -18,7 +18,7 @@ from etcdkit.client.rpc.dialing import DIAL_SECONDS
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.rotation import Setbacks
 from etcdkit.client.space import Space, Text, to_bytes
-from etcdkit.client.variables import read_variables
+from etcdkit.client.variables import has_default_endpoint, read_variables
 from etcdkit.transport.grpc.keepalive import Keepalive
 
 if TYPE_CHECKING:
@@ -177,7 +177,7 @@ def _follows_environment(
     if given["context"] and not given["endpoints"]:
         return given["context"] == environment.get("ETCDCTL_CONTEXT")
     if given["endpoints"]:
-        return endpoints == _list_endpoints(environment.get("ETCDCTL_ENDPOINTS", ""))
+        return has_default_endpoint(endpoints) or endpoints == _list_endpoints(environment.get("ETCDCTL_ENDPOINTS", ""))
     return given["discovery-srv"] in ("", environment.get("ETCDCTL_DISCOVERY_SRV"))
 
 
@@ -188,7 +188,7 @@ def _read_context(name: str, given: list[str], environment: Mapping[str, str]) -
         raise TypeError(f"context must be a name, not {type(name).__name__}; an ssl.SSLContext goes into ssl_context")
     # The caller may only pass the variable on. Then nothing tells which of the two its user means.
     is_from_variable = name == environment.get("ETCDCTL_CONTEXT") and "endpoints" not in given
-    if is_from_variable and (rivals := ", ".join(rival_variables(name, environment))):
+    if is_from_variable and (rivals := ", ".join(rival_variables(environment))):
         text = f"ETCDCTL_CONTEXT is set together with {rivals}, so it is unclear which cluster is meant"
         raise ValueError(f"{text}: unset one or the other")
     settings = read_context(name, given, environment, partial(warnings.warn, stacklevel=6))

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
+from etcdkit.client.rpc.endpoint import Endpoint
+
+API_2_SERVER_VARIABLES: Final = ("ETCDCTL_ENDPOINT", "ETCDCTL_PEERS")
+_DEFAULT_ADDRESSES: Final = ("127.0.0.1:2379", "localhost:2379")
 _FLAGS: Final = (
     "endpoints",
     "user",
@@ -15,12 +19,6 @@ _FLAGS: Final = (
     "insecure-skip-tls-verify",
     "insecure-transport",
 )
-# etcdctl finds a cluster by these, and the client does not. The values are what the client needs instead.
-_NOT_READ: Final = {
-    "ETCDCTL_DISCOVERY_SRV": "pass discovery_srv=, or set ETCDCTL_ENDPOINTS",
-    "ETCDCTL_ENDPOINT": "set ETCDCTL_ENDPOINTS",
-    "ETCDCTL_PEERS": "set ETCDCTL_ENDPOINTS",
-}
 
 
 def read_variables(environment: Mapping[str, str]) -> dict[str, str]:
@@ -28,7 +26,22 @@ def read_variables(environment: Mapping[str, str]) -> dict[str, str]:
     if environment.get("ETCDCTL_CONTEXT"):
         # It is not followed: a program that sets ETCDCTL_ENDPOINTS for itself does not mean its user's context.
         raise ValueError("ETCDCTL_CONTEXT is set, but the client does not read it: pass context=, or unset it")
-    for name, advice in _NOT_READ.items():
-        if environment.get(name) and not environment.get("ETCDCTL_ENDPOINTS"):
-            raise ValueError(f"{name} is set, but the client does not read it: {advice}")
+    if not environment.get("ETCDCTL_ENDPOINTS"):
+        if environment.get("ETCDCTL_DISCOVERY_SRV"):
+            advice = "pass discovery_srv=, or set ETCDCTL_ENDPOINTS"
+            raise ValueError(f"ETCDCTL_DISCOVERY_SRV is set, but the client does not read it: {advice}")
+        check_default_is_meant(environment)
     return {flag: text for flag in _FLAGS if (text := environment.get("ETCDCTL_" + flag.upper().replace("-", "_")))}
+
+
+def check_default_is_meant(environment: Mapping[str, str]) -> None:
+    """Raise ValueError if a variable that only API 2 reads names other servers than the default endpoint."""
+    for name in API_2_SERVER_VARIABLES:
+        text = environment.get(name)
+        if text and not has_default_endpoint(text.split(",")):
+            raise ValueError(f"{name} is set, but only API 2 reads it: set ETCDCTL_ENDPOINTS, or unset it")
+
+
+def has_default_endpoint(endpoints: Iterable[str]) -> bool:
+    """Return whether one of them is the default server, with any scheme."""
+    return any(Endpoint(text.strip()).address in _DEFAULT_ADDRESSES for text in endpoints)

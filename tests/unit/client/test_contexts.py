@@ -54,6 +54,7 @@ def test_the_keys_are_the_global_flags():
 def test_the_password_comes_from_a_file(write, encoding):
     path = write(f'{PROD}user = "app"\npassword-file = "secret"', mode=0o644)
     (path.parent / "secret").write_bytes("zoë: 1\r\n".encode(encoding))
+    (path.parent / "secret").chmod(0o600)
 
     assert read() == {"endpoints": "a:1,b:2", "user": "app", "password": "zoë: 1"}
     assert Client(context="prod").options.password == "zoë: 1".encode()
@@ -264,3 +265,15 @@ def test_the_variable_changes_no_client(write, monkeypatch):
         Client()
     with warnings.catch_warnings(action="error"):
         assert Client("d:4").options.endpoints == ("d:4",)
+
+
+def test_a_password_file_that_others_can_read_causes_a_warning(write):
+    password = write(f'{PROD}user = "app"\npassword-file = "password"').with_name("password")
+    password.write_text(SECRET)
+    password.chmod(0o644)
+    warned = []
+
+    assert read(warn=warned.append)["password"] == SECRET
+    assert warned == [f"{password} has a password, and other users can read it; restrict it with chmod 600"]
+    password.chmod(0o600)
+    assert read()["password"] == SECRET

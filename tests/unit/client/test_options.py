@@ -40,6 +40,17 @@ def test_no_default_endpoint_while_a_variable_names_another_cluster(name):
     assert options(None, {name: ""}).endpoints == ("127.0.0.1:2379",)
 
 
+@pytest.mark.parametrize("url", ["http://127.0.0.1:2379", "https://localhost:2379/"])
+def test_a_variable_of_api_2_may_name_the_default_server(url):
+    assert options(None, {"ETCDCTL_ENDPOINT": url}).endpoints == ("127.0.0.1:2379",)
+
+
+def test_the_default_endpoint_counts_as_chosen_by_the_environment():
+    """`etcd_env` stops such clients, as in `Client(os.getenv("ETCDCTL_ENDPOINTS", "127.0.0.1:2379"))`."""
+    assert options("127.0.0.1:2379").follows_environment and options("http://localhost:2379").follows_environment
+    assert not options("127.0.0.1:3379").follows_environment
+
+
 def test_the_endpoints_variable_wins_over_those_that_are_not_read():
     assert options(None, {**VARIABLES, "ETCDCTL_DISCOVERY_SRV": "other"}).endpoints == ("a:1", "b:2")
 

@@ -6,6 +6,9 @@ ends, because one of them would silently be ignored. Unknown variables cause a w
 
 With a context (see `client.contexts`), its table takes the place of the connection's variables. Only --context
 overrides them. Beside ETCDCTL_CONTEXT they are an error: nothing tells which of the two the user meant.
+
+A child program inherits --context as that variable. Its user has not exported it, so a child whose flags name other
+servers does not use it: they would get the context's password.
 """
 
 from __future__ import annotations
@@ -22,6 +25,7 @@ from etcdkit.cli.common.flags import INT, ParsedFlags
 from etcdkit.cli.common.session import CommandSession
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.variables import check_default_is_meant
 
 if TYPE_CHECKING:
     import ssl
@@ -34,8 +38,8 @@ if TYPE_CHECKING:
 
 VARIABLE_PREFIX: Final = "ETCDCTL_"
 CONTEXT_VARIABLE: Final = "ETCDCTL_CONTEXT"
-API_2_SERVER_VARIABLES: Final = ("ETCDCTL_ENDPOINT", "ETCDCTL_PEERS")
-LOCAL_ENDPOINTS: Final = ("127.0.0.1:2379", "localhost:2379")
+# Has the same name as CONTEXT_VARIABLE if a parent etcdctl has set that one.
+INHERITED_VARIABLE: Final = "ETCDKIT_INHERITED_CONTEXT"
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
 # As in etcd's client: larger requests are refused without being sent.
@@ -90,7 +94,10 @@ class Session(CommandSession):
         if self._discovered is None:
             self._discovered = self._discover()
         if not (self._discovered or self.flags.is_given("endpoints")):
-            self._check_default_is_meant()
+            try:
+                check_default_is_meant(self.environment)
+            except ValueError as error:
+                raise Exit(BAD_ARGS, str(error)) from None
         return self._discovered or self.flag_endpoints
 
     @property
@@ -102,12 +109,14 @@ class Session(CommandSession):
         """Store the values of the variables and of the context in the flags."""
         if self._settled:
             return
+        if self._inherits_other_context():
+            self.context = None
         ignored: tuple[str, ...] = ()
         if self.context is not None:
             from etcdkit.client.contexts import CONNECTION_VARIABLES
 
             ignored = CONNECTION_VARIABLES
-            if not self.flags.is_given("context") and (rivals := self._find_rivals(self.context)):
+            if not self.flags.is_given("context") and (rivals := self._find_rivals()):
                 text = f"{CONTEXT_VARIABLE} is set together with {rivals}, so it is unclear which cluster is meant"
                 raise Exit(BAD_ARGS, f"{text}: unset one or the other")
         given = {variable_of(flag.name) for flag in GLOBAL_FLAGS if self.flags.is_given(flag.name)}
@@ -142,15 +151,22 @@ class Session(CommandSession):
         self.print_error(f"Warning: {text}\n")
 
     def pass_context_on(self, program: Sequence[str]) -> None:
-        """Let a child program inherit --context as a variable. Refuse if other variables could lead it elsewhere."""
-        if not (program and self.flags.is_given("context")):
+        """Let a child program inherit --context as a variable. Refuse if it could reach another cluster than we do."""
+        exported = self.environment.get(CONTEXT_VARIABLE)
+        context = self.flags.string("context") if self.flags.is_given("context") else exported
+        if not (program and context):
             return
-        context = self.flags.string("context")
-        if rivals := self._find_rivals(context):
+        self.settle()
+        if self._replaces_servers(context):
+            text = f"the command would inherit context {context!r}, and could reach another cluster than the flags name"
+            raise Exit(BAD_ARGS, f"{text}: put these servers into a context")
+        if rivals := self._find_rivals():
             text = f"the command would inherit {rivals}, and could reach another cluster than --context"
             raise Exit(BAD_ARGS, f"{text}: unset {rivals}")
-        os.environ[CONTEXT_VARIABLE] = context
-        self.environment = {**self.environment, CONTEXT_VARIABLE: context}
+        if context != exported:
+            variables = {CONTEXT_VARIABLE: context, INHERITED_VARIABLE: context}
+            os.environ.update(variables)
+            self.environment = {**self.environment, **variables}
 
     def ask_secrets(self) -> None:
         """Ask now for the password and the key's passphrase, if they are needed. Both are remembered."""
@@ -181,7 +197,7 @@ class Session(CommandSession):
                 client.authenticate(self.dial_seconds)
             except (EtcdError, ValueError) as error:
                 client.close()
-                raise Exit(BAD_CONNECTION, str(error)) from error
+                raise Exit(BAD_CONNECTION, self._explain_login(error, side)) from error
         return client
 
     def member_client(self, endpoint: str, *, named: str | None = None) -> RpcClient:
@@ -220,7 +236,7 @@ class Session(CommandSession):
                 await client.authenticate(self.dial_seconds)
         except EtcdError as error:
             await client.close()
-            raise Exit(BAD_CONNECTION, str(error)) from None
+            raise Exit(BAD_CONNECTION, self._explain_login(error)) from None
         return client
 
     def report_outages(self, client: RpcClient | AsyncRpcClient, activity: str) -> None:
@@ -259,10 +275,37 @@ class Session(CommandSession):
 
     # ---- helpers
 
-    def _find_rivals(self, context: str) -> str:
+    def _explain_login(self, error: Exception, side: str = "") -> str:
+        """Return the text for a failed login. Users of upstream do not expect TLS from --insecure-skip-tls-verify."""
+        reason = error.reason if isinstance(error, EtcdError) else ""
+        if not side and reason.startswith("tls:") and self.flags.boolean("insecure-skip-tls-verify"):
+            cause = "With a password, --insecure-skip-tls-verify turns TLS on: remove it if the server has no TLS"
+            return f"{error} ({reason}). {cause}"
+        return str(error)
+
+    def _find_rivals(self) -> str:
         from etcdkit.client.contexts import rival_variables
 
-        return ", ".join(rival_variables(context, self.environment))
+        return ", ".join(rival_variables(self.environment))
+
+    def _inherits_other_context(self) -> bool:
+        """Return whether the context is only that of a parent etcdctl, and the flags name other servers."""
+        if self.context is None or self.flags.is_given("context"):
+            return False
+        return self.context == self.environment.get(INHERITED_VARIABLE) and self._replaces_servers(self.context)
+
+    def _replaces_servers(self, context: str) -> bool:
+        """Return whether flags name servers that the context does not name."""
+        from etcdkit.client.contexts import names_servers
+
+        flags = ("endpoints", "discovery-srv", "discovery-srv-name")
+        given = [flag for flag in flags if self.flags.is_given(flag) and flag not in self.from_context]
+        endpoints = self.flag_endpoints if "endpoints" in given else []
+        dns = {flag: self.flags.string(flag) for flag in given if flag != "endpoints"}
+        try:
+            return bool(given) and not names_servers(join_escapes(context), endpoints, dns, self.environment)
+        except ValueError as error:
+            raise Exit(BAD_ARGS, str(error)) from None
 
     def _apply_context(self, name: str) -> None:
         from etcdkit.client.contexts import read_context
@@ -341,13 +384,6 @@ class Session(CommandSession):
         if not (found or has_endpoints):  # The default endpoint may be another cluster.
             raise Exit(ERROR, f"the SRV records of {domain} list no endpoint with TLS")
         return found
-
-    def _check_default_is_meant(self) -> None:
-        """Raise Exit if a variable that only API 2 reads names other servers than the default endpoint."""
-        for name in API_2_SERVER_VARIABLES:
-            text = self.environment.get(name)
-            if text and not any(url.removeprefix("http://").rstrip("/") in LOCAL_ENDPOINTS for url in text.split(",")):
-                raise Exit(BAD_ARGS, f"{name} is set, but only API 2 reads it: set ETCDCTL_ENDPOINTS, or unset it")
 
     def _check_variables(self, given: set[str], used: set[str]) -> None:
         for name in [name for name in self.environment if name.startswith(VARIABLE_PREFIX)]:

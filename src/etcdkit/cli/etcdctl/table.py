@@ -120,7 +120,7 @@ user = "app"
 password-file = "staging-password"
 
 Relative paths start at the file. Flags override the context. --context overrides the connection's ETCDCTL_
-variables; beside ETCDCTL_CONTEXT, they are an error."""
+variables; beside ETCDCTL_CONTEXT, those for servers, credentials and TLS are an error."""
 
 CONTEXT: Final = Command(
     "context",

@@ -13,6 +13,7 @@ from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
 from etcdkit.testing import EtcdServer
+from tests.support.patience import wait_until
 
 
 def test_an_empty_password_is_asked_for_once(
@@ -44,6 +45,18 @@ def test_a_failed_login_leaves_no_connection_open():
         assert len(os.listdir("/dev/fd")) <= files
 
 
+def test_a_login_says_that_skipping_verification_has_turned_tls_on(etcd_server):
+    arguments = [f"--endpoints={etcd_server.endpoint}", "--user=root:secret", "--insecure-skip-tls-verify"]
+    session = Session(FlagSet(flags_of([ROOT])).parse([*arguments, "--dial-timeout=1s"]), {})
+
+    def explain():
+        with pytest.raises(Exit) as failure:
+            session.client()
+        return "--insecure-skip-tls-verify turns TLS on" in str(failure.value)
+
+    wait_until(explain, "a handshake within the timeout")
+
+
 def endpoints_of(*words, **environment):
     session = Session(FlagSet(flags_of([ROOT])).parse(list(words)), environment)
     session.settle()
@@ -58,6 +71,7 @@ def test_a_variable_of_api_2_does_not_lead_to_the_default_endpoint(name):
 
     assert endpoints_of("--endpoints=a:1", **staging) == endpoints_of(ETCDCTL_ENDPOINTS="a:1", **staging) == ["a:1"]
     assert endpoints_of(**{name: "http://b:2379,http://localhost:2379/"}) == endpoints_of() == ["127.0.0.1:2379"]
+    assert endpoints_of(**{name: "https://127.0.0.1:2379"}) == ["127.0.0.1:2379"]
 
 
 def test_a_domain_without_usable_records_does_not_lead_to_the_default_endpoint(monkeypatch):

@@ -16,7 +16,7 @@ from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.command.member import chosen_endpoints
 from etcdkit.cli.etcdctl.main import run
-from etcdkit.cli.etcdctl.session import Session
+from etcdkit.cli.etcdctl.session import INHERITED_VARIABLE, Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of, inherited_flags
 from etcdkit.cli.etcdctl2.main import run as run_api_2
 from etcdkit.testing import EtcdServer
@@ -41,6 +41,7 @@ auth-jwt-token = "hunter2"
 def file(tmp_path, monkeypatch):
     for name in [name for name in os.environ if name.startswith("ETCDCTL_")]:
         monkeypatch.delenv(name)
+    monkeypatch.setenv(INHERITED_VARIABLE, "")  # so that it is restored
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     path = tmp_path / "etcdkit/contexts.toml"
     path.parent.mkdir()
@@ -78,7 +79,7 @@ def test_the_variables_of_the_connection_are_ignored_even_beside_their_flags(cap
 
     assert session.endpoints == ["c:3"] and session.ssl_context() is None
     assert session.flags.string("password") == "hunter2"
-    ignored = "ETCDCTL_CACERT, ETCDCTL_CONTEXT, ETCDCTL_ENDPOINTS, ETCDCTL_PASSWORD"
+    ignored = "ETCDCTL_CACERT, ETCDCTL_ENDPOINTS, ETCDCTL_PASSWORD"
     assert capsys.readouterr().err == f"Warning: context 'prod' ignores {ignored}\n"
 
 
@@ -125,7 +126,12 @@ def test_skipping_verification_turns_tls_on_as_in_the_python_client(file):
 @pytest.mark.parametrize(
     ("flags", "variables", "is_refused"),
     [
-        ("--context=prod", {"CONTEXT": "dns"}, True),
+        ("--context=prod --endpoints=unix:///none/b", {}, True),
+        ("--context=prod --discovery-srv=x.test", {}, True),
+        ("--endpoints=unix:///none/a,unix:///none/b", {"CONTEXT": "prod"}, True),
+        ("--context=prod --endpoints=unix:///none/a", {}, False),
+        ("--context=prod", {"CONTEXT": "dns"}, False),
+        ("--context=prod", {"DIAL_TIMEOUT": "3s"}, False),
         ("--context=prod", {"ENDPOINTS": "unix:///none/b"}, True),
         ("--context=prod", {"CONTEXT": "prod", "ENDPOINTS": "unix:///none/b"}, True),
         ("--context=prod", {"CONTEXT": "prod"}, False),
@@ -143,6 +149,30 @@ def test_a_child_gets_the_context_or_is_refused(file, monkeypatch, command, flag
         run(f"{flags} {command}".split())
 
     assert is_refused or os.environ["ETCDCTL_CONTEXT"] == "prod"
+
+
+@pytest.mark.parametrize(
+    ("exported", "child_flags", "password"),
+    [
+        ("", "", "hunter2"),
+        ("", "--endpoints=https://b.test:2", "hunter2"),
+        ("", "--endpoints=https://b.test:2,c:3", ""),
+        ("", "--discovery-srv=x.test", ""),
+        ("", "--context=prod --endpoints=c:3", "hunter2"),
+        ("prod", "--endpoints=c:3", "hunter2"),
+    ],
+)
+def test_an_inherited_context_gives_its_password_only_to_its_servers(monkeypatch, exported, child_flags, password):
+    monkeypatch.setenv("ETCDCTL_CONTEXT", exported)
+    settled("--context=prod").pass_context_on(["etcdctl"])
+
+    assert settled(child_flags).flags.string("password") == password
+
+
+@pytest.mark.parametrize("name", ["COMMAND_TIMEOUT", "KEEPALIVE_TIME", "MAX_RECV_BYTES"])
+def test_a_variable_for_a_limit_is_only_ignored(name, capsys):
+    assert settled("", CONTEXT="prod", **{name: "1"}).endpoints[0] == "unix:///none/a"
+    assert capsys.readouterr().err == f"Warning: context 'prod' ignores ETCDCTL_{name}\n"
 
 
 @pytest.mark.parametrize("name", ["ENDPOINTS", "DISCOVERY_SRV", "USER", "CACERT"])
