@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
 from itertools import pairwise
 from zoneinfo import ZoneInfo
 
@@ -175,6 +175,40 @@ def test_the_remaining_holders_take_over_if_the_last_one_to_begin_has_left():
     assert_on_time(world.run(600), 10, 60)
 
 
+@pytest.mark.parametrize(("old", "new"), [(20, 50), (50, 20)])
+def test_the_newer_timetable_wins_again_after_its_holder_has_stalled(old, new):
+    world = World()
+    world.begin(every=old)
+    stalled = world.begin(every=new)
+    world.holders.remove(world.begin(every=HOUR))
+    world.holders.remove(stalled)
+    assert_on_time(world.run(300), 300 // old, old)
+    world.holders.append(stalled)
+    assert len(world.run(1)) <= 1
+    assert_on_time(world.run(1_000), 1_000 // new, new)
+
+
+def test_a_holder_that_begins_during_a_stall_makes_its_timetable_the_newest():
+    world = World()
+    world.begin(every=20)
+    world.holders.remove(stalled := world.begin(every=50))
+    world.run(300)
+    world.begin(every=20)
+    world.holders.append(stalled)
+    assert_on_time(world.run(1_000), 50, 20)
+
+
+@pytest.mark.parametrize("offset", [DAY, -DAY])
+def test_a_newer_timetable_with_a_wrong_clock_does_not_take_the_schedule_back(offset):
+    world = World()
+    world.begin(every=20)
+    world.holders.remove(stalled := world.begin(every=50))
+    world.run(300)
+    stalled.offset = offset
+    world.holders.append(stalled)
+    assert_on_time(world.run(1_000), 50, 20)
+
+
 ZONES = ["Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "America/Santiago", "Africa/Cairo"]
 
 
@@ -214,6 +248,23 @@ def test_holders_agree_on_the_due_times_whenever_they_look(name):
                 now = rng.choice([change + rng.randint(-2 * HOUR * US, 2 * HOUR * US), rng.choice(times[1:-1])])
                 expected = max(time for time in times if time <= now), min(time for time in times if time > now)
                 assert (timetable.latest(now), timetable.after(now)) == expected, (cron, now)
+
+
+def test_a_zone_of_pytz_is_replaced_by_its_name():
+    class SummerTime(tzinfo):
+        """Like the tzinfo of a time that pytz has localized: it has a name, and one offset."""
+
+        zone = "Europe/Berlin"
+
+        def utcoffset(self, time):
+            return timedelta(hours=2)
+
+        def dst(self, time):
+            return timedelta(hours=1)
+
+    start = int(datetime(2027, 10, 30, tzinfo=UTC).timestamp()) * US
+    times = list_times(make_timetable(None, "30 6 * * *", SummerTime()), start, start + 2 * DAY * US)
+    assert [(time - start) / US / HOUR for time in times] == [4.5, 24 + 5.5]
 
 
 @pytest.mark.parametrize(

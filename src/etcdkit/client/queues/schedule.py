@@ -6,7 +6,8 @@ write is conditional on the revision that was read, and a job is added in the sa
 Rules
   * A due time becomes a job only if it is outside all `runs`, which then cover it. So none becomes two jobs.
   * Of several times that were missed, only the last one becomes a job.
-  * The last holder to begin decides the timetable.
+  * The last holder to begin decides the timetable. If an older timetable has taken over, a holder of a newer one whose
+    clock fits the cursor takes it back without asking.
   * A holder adds a job at once if it has the cursor's timetable, and has seen that its clock agrees with the cursor.
   * Any other holder asks first. A holder whose clock fits the cursor refuses another clock or timetable, by deleting
     the question. Without a refusal, the asker takes over. So a wrong clock or an old timetable has an effect only
@@ -15,6 +16,7 @@ Rules
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from math import inf
 from typing import Final, NamedTuple
 
@@ -28,6 +30,8 @@ QUIET_SECONDS: Final = 1.0
 ANSWER_SECONDS: Final = 2.0
 # Beyond that, the two earliest runs are joined.
 RUNS_MAX: Final = 16
+# The order of so many timetables is kept. Any other one counts as older than those.
+TIMETABLES_MAX: Final = 8
 
 
 class Cursor(NamedTuple):
@@ -42,6 +46,7 @@ class Cursor(NamedTuple):
     ]  # the first and last time of each period that is dealt with, sorted; more than one after a jump
     asked_at: int | None = None  # the time of a holder that wants to take over
     asked_for: str = ""  # its timetable
+    begun: Sequence[str] = ()  # the timetables with which holders have begun, the newest one last
 
 
 class Step(NamedTuple):
@@ -64,12 +69,15 @@ class Planner:
         self._asked_due: int | None = None  # it asks only once for each due time
 
     def begin(self, cursor: Cursor | None, now: int) -> Cursor | None:
-        """Return the cursor with this timetable; None if it has that already."""
+        """Return the cursor with this timetable as the newest one; None if it has that already."""
         text, after = self._timetable.text, self._timetable.after
         if cursor is None:
-            return Cursor(text, now, after(now), now, [[now, now]])
-        if cursor.timetable == text:
+            return Cursor(text, now, after(now), now, [[now, now]], begun=[text])
+        if cursor.timetable == text and text in cursor.begun[-1:]:
             return None
+        cursor = cursor._replace(begun=[*(other for other in cursor.begun if other != text), text][-TIMETABLES_MAX:])
+        if cursor.timetable == text:
+            return cursor
         if cursor.clock - SKEW <= now < cursor.next:  # nothing was missed, so the new timetable has no earlier times
             return self._moved(cursor, max(now, cursor.due), now, is_continued=True)
         return cursor._replace(timetable=text, next=after(cursor.due))
@@ -82,7 +90,10 @@ class Planner:
         is_mine = cursor.timetable == timetable.text
         is_behind = now < cursor.clock - SKEW
         is_asking = cursor.asked_at is not None and cursor.asked_at == self._asked_at
-        if cursor.asked_at is not None and not is_asking and is_mine and not is_behind and now < cursor.next + SKEW:
+        fits = not is_behind and now < cursor.next + SKEW
+        if fits and _rank(cursor, timetable.text) > _rank(cursor, cursor.timetable):
+            return Step(cursor._replace(timetable=timetable.text, next=timetable.after(cursor.due)))
+        if cursor.asked_at is not None and not is_asking and is_mine and fits:
             if abs(cursor.asked_at - now) > SKEW or cursor.asked_for != timetable.text:
                 return Step(cursor._replace(asked_at=None, asked_for=""))
         due, idle = timetable.latest(now), Step(seconds=(timetable.after(now) - now) / MICROSECONDS)
@@ -123,7 +134,12 @@ class Planner:
                 runs.append([first, last])
         if len(runs) > RUNS_MAX:
             runs[:2] = [[runs[0][0], runs[1][1]]]
-        return Cursor(self._timetable.text, due, self._timetable.after(due), now, runs)
+        return Cursor(self._timetable.text, due, self._timetable.after(due), now, runs, begun=cursor.begun)
+
+
+def _rank(cursor: Cursor, timetable: str) -> int:
+    """A newer timetable has a higher one."""
+    return cursor.begun.index(timetable) if timetable in cursor.begun else -1
 
 
 def encode_cursor(cursor: Cursor) -> bytes:

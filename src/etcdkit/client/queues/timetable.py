@@ -83,6 +83,9 @@ def make_timetable(every: Duration | None, cron: str | None, timezone: str | tzi
         return Interval(to_seconds(every, "every"))
     if not isinstance(cron, str):
         raise TypeError(f"cron must be text, not {type(cron).__name__}")
+    # A zone of pytz keeps its offset when a time moves past a change of daylight saving time, so only its name is used.
+    if isinstance(timezone, tzinfo) and isinstance(name := getattr(timezone, "zone", None), str):
+        timezone = name
     if isinstance(timezone, str):
         from zoneinfo import ZoneInfo, ZoneInfoNotFoundError  # late: it is slow to import
 
