@@ -12,10 +12,12 @@ from itertools import pairwise
 
 import pytest
 
-from etcdkit import Client, Conflict, LeaseLost, LeaseNotFound, OutcomeUnknown, exists, put
+from etcdkit import AsyncClient, Client, Conflict, LeaseLost, LeaseNotFound, OutcomeUnknown, exists, put
+from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.queues.format import PLAIN, encode
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import txn_request
+from etcdkit.client.sync.lease import Lease
 from etcdkit.client.writes import GRANT, IDEMPOTENT_TXN
 from etcdkit.testing import EtcdServer
 from tests.support.client_halves import HALVES, beside, block, done, enter, in_loop, leave, listed, until_count
@@ -214,6 +216,39 @@ async def test_a_death_costs_an_attempt_and_giving_back_costs_none(client, other
     assert (job.text, job.attempts, other.count("q/")) == ("deadly", 2, 1) and "died" in job.error
 
 
+@pytest.mark.parametrize("is_late", [False, True])
+@pytest.mark.parametrize("is_crowded", [False, True])
+@in_loop
+async def test_a_take_that_ends_before_its_block_costs_no_attempt(client, other, monkeypatch, is_crowded, is_late):
+    """The answer to its claim does not come. A late claim arrives just before the lease is revoked."""
+    queue, call, claims = client.queue("q", ttl=TTL, attempts=1), client.call, []
+    half = AsyncLease if isinstance(client, AsyncClient) else Lease
+    error, revoke = asyncio.CancelledError if half is AsyncLease else OutcomeUnknown, half._revoke
+
+    def lose_answer(target, request, **options):
+        if target is not IDEMPOTENT_TXN:
+            return call(target, request, **options)
+        claims.append(request)
+        if not is_late:
+            other.call(target, request)
+        raise error
+
+    def revoke_after_claim(*arguments):
+        if is_late:
+            other.call(IDEMPOTENT_TXN, claims[0])
+        return revoke(*arguments)
+
+    other.txn().then(*(other.queue("q").put_operation(text) for text in "abc")).commit()
+    with other.queue("q", ttl=TTL).take() if is_crowded else nullcontext():
+        with monkeypatch.context() as patch, pytest.raises(error):
+            patch.setattr(client, "call", lose_answer)
+            patch.setattr(half, "_revoke", revoke_after_claim)
+            await take(queue)
+        await until_count(client, "q/taken/", int(is_crowded))
+        assert await take(queue) == ("b" if is_crowded else "a")
+    assert not await listed(queue.failed())
+
+
 def test_a_job_that_is_too_large_to_be_moved_blocks_no_other():
     with EtcdServer(flags=["--max-request-bytes=2000"]) as server, server.client(timeout=PATIENCE_SECONDS) as client:
         queue, large = client.queue("q", ttl=TTL, attempts=2), "x" * 1_850
@@ -222,6 +257,7 @@ def test_a_job_that_is_too_large_to_be_moved_blocks_no_other():
             queue.put("small")
             assert [asyncio.run(fail(queue)).attempt for _ in range(2)] == [1, 2]
             assert asyncio.run(take(queue)) == "small"
+            assert queue.count() == 0
             (job,) = queue.failed()
             assert (job.text, job.error) == (large, "ValueError: bad") and getattr(job, verb)()
         assert client.count() == 0
@@ -319,6 +355,53 @@ def test_a_late_copy_of_a_claim_takes_no_job(other, server, monkeypatch, is_crow
         assert other.count("q/taken/") == len(held) and queue.count() == 5
         for job in held:
             job.__exit__()
+
+
+@pytest.mark.parametrize("jobs", [1, 3])
+@in_loop
+async def test_a_busy_worker_goes_on_after_the_queue_was_deleted(client, other, monkeypatch, jobs):
+    for half in ("aio", "sync"):
+        monkeypatch.setattr(f"etcdkit.client.{half}.job_search.CROWDED_SECONDS", TTL)
+    queue, rival = client.queue("q", ttl=TTL), other.queue("q", ttl=TTL)
+    other.txn().then(*(rival.put_operation("old") for _ in range(3))).commit()
+    with rival.take() as held:
+        await take(queue)
+        held.give_back()
+    assert other.count("q/workers/") == 1
+    other.delete_prefix("q/")
+    other.txn().then(*(rival.put_operation(str(number)) for number in range(jobs))).commit()
+    assert await take(queue) == "0"
+
+
+@pytest.mark.parametrize("jobs", [1, 3])
+def test_a_take_that_loses_each_race_ends_at_its_timeout(other, monkeypatch, jobs):
+    def lose_race(*arguments):
+        assert time.monotonic() < deadline
+
+    queue, deadline = other.queue("q", ttl=TTL), time.monotonic() + PATIENCE_SECONDS
+    other.txn().then(*(queue.put_operation("") for _ in range(jobs))).commit()
+    monkeypatch.setattr("etcdkit.client.sync.jobs.claim_job", lose_race)
+    monkeypatch.setattr("etcdkit.client.sync.jobs.REQUEST_SECONDS_MIN", 0)
+    with pytest.raises(TimeoutError, match="no free job"):
+        asyncio.run(take(queue, 0.2))
+
+
+def test_a_worker_takes_a_job_again_that_a_restore_has_brought_back(other, monkeypatch):
+    """A restore without a bump leaves the job's key, at a revision below that of the worker's claim."""
+    queue, call = other.queue("q", ttl=TTL), other.call
+    queue.put("a")
+    (job,) = other.scan("q/jobs/")
+    asyncio.run(take(queue))
+    other.put(job.key, job.value)
+
+    def answer_as_restored(target, request, **options):
+        answer = call(target, request, **options)
+        if target is method.KV_TXN_READ:
+            answer.header.revision = job.mod_revision
+        return answer
+
+    monkeypatch.setattr(other, "call", answer_as_restored)
+    assert asyncio.run(take(queue, 0)) == "a"
 
 
 @pytest.mark.parametrize("error", [None, ValueError()])

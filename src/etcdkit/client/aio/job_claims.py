@@ -5,6 +5,9 @@ lives on:
   * The claim of a single job is harmless once the job has left its key. After any other end, the lease is revoked.
   * A chain claims the first of several jobs that is still free. It counts up the key `NAME/workers/<lease>`, and runs
     only at the count that it expects.
+
+A take that ends before its block withdraws its claim, whose outcome may be unknown. One transaction deletes the record
+of the attempt and counts that key up. A single claim checks the count too, so no claim succeeds afterwards.
 """
 
 from __future__ import annotations
@@ -19,9 +22,10 @@ from etcdkit.client.aio.lease import STOP_SECONDS, AsyncLease
 from etcdkit.client.aio.store import AsyncStore, borrow_rpc
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
+from etcdkit.client.errors import LeaseLost
 from etcdkit.client.queues.backlog import Backlog, SpareLease
 from etcdkit.client.queues.format import TAKEN, WORKERS, name_of
-from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
+from etcdkit.client.rpc.request import compare, delete_request, put_request, range_request, txn_request
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -36,11 +40,13 @@ class AsyncWorkerLease(AsyncLease):
 
     _starts_late = True
 
-    def __init__(self, client: AsyncStore, ttl: int, backlog: Backlog) -> None:
+    def __init__(self, client: AsyncStore, ttl: int, prefix: bytes, backlog: Backlog) -> None:
         super().__init__(client, ttl)
+        self._prefix = prefix
         self._backlog = backlog
         self.token = backlog.token
         self.chains = 0
+        self.unbegun: list[bytes] = []  # the jobs that it may have claimed for a block that has not begun
 
     async def _obtain(self) -> tuple[int, int, float]:
         with suppress(IndexError, EtcdError):
@@ -55,6 +61,14 @@ class AsyncWorkerLease(AsyncLease):
         self.chains = 0
         return await super()._obtain()
 
+    async def _revoke(self, number: int, deadline: float) -> bool:
+        """The withdrawal comes first: the next worker counts the attempts as soon as the job is free."""
+        if deletes := [delete_request(attempt_key(key, number)) for key in self.unbegun]:
+            withdrawal = txn_request([], [put_request(_counter_key(self._prefix, number), lease=number), *deletes])
+            if not await self._clean_up(IDEMPOTENT_TXN, withdrawal, deadline):
+                return False
+        return await super()._revoke(number, deadline)
+
     async def pass_on(self) -> None:
         """End its block, and leave the lease to the next take. If this is interrupted, call it again."""
         if self._renewing is not None:
@@ -67,19 +81,20 @@ class AsyncWorkerLease(AsyncLease):
 
 
 async def claim_job(wait: AsyncWait, prefix: bytes, keys: list[bytes], lease: AsyncWorkerLease) -> Claim | None:
-    """Claim the first of the jobs that is still free."""
+    """Claim the first of the jobs that is still free. Raise LeaseLost if the lease can claim no more."""
     chain: list[rpc.TxnRequest] = []
     for key in reversed(keys):
         claim = prefix + TAKEN + name_of(key)
         is_free = compare("version", key, ">", 0), compare("version", claim, "=", 0)
         writes = put_request(claim, lease.token, lease=lease.id), put_request(attempt_key(key, lease.id))
         chain = [txn_request(is_free, [*writes, _job_request(key)], chain)]
-    request = chain[0]
+    request, counter = chain[0], _counter_key(prefix, lease.id)
+    is_expected = compare("version", counter, "=", lease.chains)
     if len(keys) > 1:
-        counter = b"%s%s%x" % (prefix, WORKERS, lease.id)
-        request = txn_request(
-            [compare("version", counter, "=", lease.chains)], [put_request(counter, lease=lease.id), request]
-        )
+        request = txn_request([is_expected], [put_request(counter, lease=lease.id), request])
+    else:
+        request.compare.append(is_expected)
+    lease.unbegun = keys.copy()
     answer = await wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
     revision = answer.header.revision
     if len(keys) > 1:
@@ -89,14 +104,24 @@ async def claim_job(wait: AsyncWait, prefix: bytes, keys: list[bytes], lease: As
             while answer.responses and not answer.succeeded:
                 answer = rpc.TxnResponse.FromString(answer.responses[-1].response_txn)
             if not answer.succeeded:
+                lease.unbegun = []
                 return None
     if answer.succeeded:
         return Claim(revision, answer.responses[-1].response_range)
-    return await _find_claim(wait, prefix, keys, lease.id)
+    found = await _find_claim(wait, prefix, keys, lease.id)
+    if found is None:
+        lease.unbegun = []
+        if len(keys) > 1:  # the count may never fit again: its key was deleted, or the cluster was restored
+            raise LeaseLost
+    return found
 
 
 def attempt_key(job: bytes, lease: int) -> bytes:
     return b"%s/%x" % (job, lease)
+
+
+def _counter_key(prefix: bytes, lease: int) -> bytes:
+    return b"%s%s%x" % (prefix, WORKERS, lease)
 
 
 async def _find_claim(wait: AsyncWait, prefix: bytes, keys: list[bytes], lease: int) -> Claim | None:

@@ -87,9 +87,10 @@ class AsyncJobSearch:
         )
         claims, headers = range_request(self._prefix + TAKEN, prefix=True), []
         while scans := [scan for scan in (jobs, delayed) if not scan.is_done]:
+            began_at = monotonic()
             header, (claimed, *pages) = await wait.read(claims, *(scan.request for scan in scans))
             headers.append(header)
-            taken = self._note_claims(claimed, header.revision)
+            taken = self._note_claims(claimed, header.revision, began_at)
             for scan, page in zip(scans, pages, strict=True):
                 scan.take(page, taken, header.revision)
         self._choose(jobs, delayed, now, min(len(taken) + 2, CANDIDATES))
@@ -99,12 +100,17 @@ class AsyncJobSearch:
         """Call it when the claim has ended, however."""
         self._backlog.claiming.pop(self._reserved, None)
 
-    def _note_claims(self, claimed: rpc.RangeResponse, revision: int) -> set[bytes]:
+    def _note_claims(self, claimed: rpc.RangeResponse, revision: int, began_at: float) -> set[bytes]:
         """Return the names of the taken jobs, with those that this client has claimed since the read."""
         backlog = self._backlog
         if any(kv.lease and kv.value != backlog.token for kv in claimed.kvs):
             backlog.crowded_until = monotonic() + CROWDED_SECONDS
-        newer = [name for name, claimed_at in backlog.claimed.copy() if claimed_at > revision]
+        # The revision alone proves nothing: after a restore, it is below those of earlier claims.
+        newer = [
+            name
+            for name, claimed_at, noted_at in backlog.claimed.copy()
+            if claimed_at > revision and noted_at >= began_at
+        ]
         self._upcoming.update(dict.fromkeys(newer, monotonic() + CLAIMING_SECONDS))
         return {*newer, *(name_of(kv.key) for kv in claimed.kvs)}
 

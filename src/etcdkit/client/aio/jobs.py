@@ -5,7 +5,8 @@
     `give_back`                  the record of the attempt is deleted, and the lease is revoked
     anything else                the lease is revoked or expires, so the job is free at once; the attempt counts
 
-A worker that claims a job without attempts left moves it to `failed/`, and takes the next one.
+A take that ends before its block has begun costs no attempt. A worker that claims a job without attempts left moves
+it to `failed/`, and takes the next one.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import os
 import threading
 from contextlib import closing, suppress
 from datetime import UTC, datetime, timedelta
+from math import inf
 from time import monotonic
 from typing import Final
 
@@ -25,7 +27,7 @@ from etcdkit.client.aio.lifecycle import END_SECONDS
 from etcdkit.client.aio.runtime import INTERRUPTS
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.txn import AsyncTxn
-from etcdkit.client.aio.waiting import AsyncWait
+from etcdkit.client.aio.waiting import REQUEST_SECONDS_MIN, AsyncWait
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.log import logger
@@ -93,6 +95,7 @@ class AsyncJob(AsyncHold):
         self._attempts_max = attempts
         self._keep_ids_seconds = keep_ids_seconds
         self._in_use = threading.Lock()  # never waited for
+        self._claims_until = inf  # later, a claim that fails is not followed by another one
         self._pid = 0  # of the process whose block it is
         self._job = b""  # its key
         self._header = PLAIN
@@ -141,10 +144,11 @@ class AsyncJob(AsyncHold):
         self._pid = os.getpid()
         self._backlog = get_backlog(self._client._backlogs, self._prefix, self._lease.ttl)
         self._search = AsyncJobSearch(self._prefix, self._backlog)
-        lost, self._lease = self.lost, AsyncWorkerLease(self._client, self._lease.ttl, self._backlog)
+        lost, self._lease = self.lost, AsyncWorkerLease(self._client, self._lease.ttl, self._prefix, self._backlog)
         self._lease.lost = lost
         try:
             await self._claim_next()
+            self._lease.unbegun = []
         except INTERRUPTS:
             await self._give_up()
             raise
@@ -153,6 +157,8 @@ class AsyncJob(AsyncHold):
     async def _claim_next(self) -> None:
         """Wait until it holds a job that has an attempt left."""
         deadline = deadline_after(self._timeout)
+        if deadline is not None:  # however short the timeout is, one lost race must not hide the other free jobs
+            self._claims_until = max(deadline, monotonic() + REQUEST_SECONDS_MIN)
         wait = AsyncWait(self._client, self._timeout, text=NO_JOB_TEXT)
         while True:
             try:
@@ -168,6 +174,8 @@ class AsyncJob(AsyncHold):
             finally:
                 self._search.release()
             self._job, self._has_left, self._deletes_key = b"", False, False
+            if monotonic() >= self._claims_until:
+                raise TimeoutError(NO_JOB_TEXT)
 
     async def __aexit__(
         self, kind: type[BaseException] | None = None, error: BaseException | None = None, *details: object
@@ -321,11 +329,13 @@ class AsyncJob(AsyncHold):
                 job = claim.job.kvs[0]
                 self._job, (self._header, self._value) = job.key, decode(job.key, job.value)
                 self._attempt = self._header.attempts + claim.job.count - 1
-                backlog.claimed.append((name_of(job.key), claim.revision))
+                backlog.claimed.append((name_of(job.key), claim.revision, monotonic()))
                 return self._prefix + TAKEN + name_of(job.key), claim.revision
             backlog.crowded_until = monotonic() + CROWDED_SECONDS
             if len(search.free) == 1:
                 break  # a late copy of this claim could succeed
+            if monotonic() >= self._claims_until:
+                break
             await search.read_free(wait)
         raise LeaseLost  # others were faster: as if the claim were lost at once
 

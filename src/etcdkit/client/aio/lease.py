@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from functools import partial
 from time import monotonic
-from typing import Final
+from typing import Any, Final
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
@@ -19,7 +19,7 @@ from etcdkit.client.durations import Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.aio import AsyncRpcClient
-from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT, Method
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -127,11 +127,15 @@ class AsyncLease:
 
     async def _revoke(self, number: int, deadline: float) -> bool:
         """Return False if another attempt may help. A lease that cannot be revoked ends by itself."""
+        return await self._clean_up(REVOKE, rpc.LeaseRevokeRequest(ID=number), deadline)
+
+    async def _clean_up(
+        self, target: Method[Any], request: rpc.LeaseRevokeRequest | rpc.TxnRequest, deadline: float
+    ) -> bool:
+        """Send a request, also after a `close`. Return False if another attempt may help."""
         for client in (self._keeper.client, self._keeper.spare):
             try:
-                await borrow_rpc(client).call(
-                    REVOKE, rpc.LeaseRevokeRequest(ID=number), max(deadline - monotonic(), 0.0)
-                )
+                await borrow_rpc(client).call(target, request, max(deadline - monotonic(), 0.0))
                 return True
             except EtcdError as error:
                 if error.reason != CLOSED_REASON:

@@ -46,7 +46,8 @@ class Backlog:
         self.page: deque[bytes] = deque()  # the keys of the next free jobs
         self.page_until = 0.0
         self.claiming: dict[bytes, float] = {}  # jobs whose claims are under way, and until when that is believed
-        self.claimed: deque[tuple[bytes, int]] = deque(maxlen=PAGE_JOBS)  # its last claims: names and revisions
+        # Its last claims: the name of the job, the revision, and when the claim was noted.
+        self.claimed: deque[tuple[bytes, int, float]] = deque(maxlen=PAGE_JOBS)
         self.token = os.urandom(8).hex().encode()  # the value of its claims
         self.crowded_until = 0.0
         self.took_last = False

@@ -176,12 +176,15 @@ class JobQueue:
         left = client.queue("jobs").count()
         ```
         """
-        scope, count, revision = Scope(self._client), 0, 0
+        scope, count = Scope(self._client), 0
+        claims = scope.call(method.KV_RANGE, range_request(self._prefix + TAKEN, prefix=True), timeout=timeout)
+        # A failed job that was too large to be moved has a claim without a lease.
+        failed = {name_of(kv.key) for kv in claims.kvs if not kv.lease}
         for folder in (self._prefix + JOBS, self._prefix + DELAYED):
-            request = range_request(folder, prefix=True, keys_only=True, revision=revision)
+            request = range_request(folder, prefix=True, keys_only=True, revision=claims.header.revision)
             for page in read_pages(scope, request, page=10 * PAGE_KEYS, timeout=timeout):
-                count += sum(JOB_NAME.fullmatch(kv.key, len(folder)) is not None for kv in page.kvs)
-                revision = revision or page.header.revision
+                names = (kv.key[len(folder) :] for kv in page.kvs)
+                count += sum(JOB_NAME.fullmatch(name) is not None and name not in failed for name in names)
         return count
 
     def failed(self, *, timeout: Duration | None = USE_DEFAULT) -> Iterator[FailedJob]:

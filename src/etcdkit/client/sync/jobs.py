@@ -6,7 +6,8 @@
     `give_back`                  the record of the attempt is deleted, and the lease is revoked
     anything else                the lease is revoked or expires, so the job is free at once; the attempt counts
 
-A worker that claims a job without attempts left moves it to `failed/`, and takes the next one.
+A take that ends before its block has begun costs no attempt. A worker that claims a job without attempts left moves
+it to `failed/`, and takes the next one.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ import os
 import threading
 from contextlib import closing, suppress
 from datetime import UTC, datetime, timedelta
+from math import inf
 from time import monotonic
 from typing import Final
 
@@ -46,7 +48,7 @@ from etcdkit.client.sync.lifecycle import END_SECONDS
 from etcdkit.client.sync.runtime import INTERRUPTS
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.txn import Txn
-from etcdkit.client.sync.waiting import Wait
+from etcdkit.client.sync.waiting import REQUEST_SECONDS_MIN, Wait
 from etcdkit.client.writes import GRANT, IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -94,6 +96,7 @@ class Job(Hold):
         self._attempts_max = attempts
         self._keep_ids_seconds = keep_ids_seconds
         self._in_use = threading.Lock()  # never waited for
+        self._claims_until = inf  # later, a claim that fails is not followed by another one
         self._pid = 0  # of the process whose block it is
         self._job = b""  # its key
         self._header = PLAIN
@@ -142,10 +145,11 @@ class Job(Hold):
         self._pid = os.getpid()
         self._backlog = get_backlog(self._client._backlogs, self._prefix, self._lease.ttl)
         self._search = JobSearch(self._prefix, self._backlog)
-        lost, self._lease = self.lost, WorkerLease(self._client, self._lease.ttl, self._backlog)
+        lost, self._lease = self.lost, WorkerLease(self._client, self._lease.ttl, self._prefix, self._backlog)
         self._lease.lost = lost
         try:
             self._claim_next()
+            self._lease.unbegun = []
         except INTERRUPTS:
             self._give_up()
             raise
@@ -154,6 +158,8 @@ class Job(Hold):
     def _claim_next(self) -> None:
         """Wait until it holds a job that has an attempt left."""
         deadline = deadline_after(self._timeout)
+        if deadline is not None:  # however short the timeout is, one lost race must not hide the other free jobs
+            self._claims_until = max(deadline, monotonic() + REQUEST_SECONDS_MIN)
         wait = Wait(self._client, self._timeout, text=NO_JOB_TEXT)
         while True:
             try:
@@ -169,6 +175,8 @@ class Job(Hold):
             finally:
                 self._search.release()
             self._job, self._has_left, self._deletes_key = b"", False, False
+            if monotonic() >= self._claims_until:
+                raise TimeoutError(NO_JOB_TEXT)
 
     def __exit__(
         self, kind: type[BaseException] | None = None, error: BaseException | None = None, *details: object
@@ -319,11 +327,13 @@ class Job(Hold):
                 job = claim.job.kvs[0]
                 self._job, (self._header, self._value) = job.key, decode(job.key, job.value)
                 self._attempt = self._header.attempts + claim.job.count - 1
-                backlog.claimed.append((name_of(job.key), claim.revision))
+                backlog.claimed.append((name_of(job.key), claim.revision, monotonic()))
                 return self._prefix + TAKEN + name_of(job.key), claim.revision
             backlog.crowded_until = monotonic() + CROWDED_SECONDS
             if len(search.free) == 1:
                 break  # a late copy of this claim could succeed
+            if monotonic() >= self._claims_until:
+                break
             search.read_free(wait)
         raise LeaseLost  # others were faster: as if the claim were lost at once
 

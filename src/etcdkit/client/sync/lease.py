@@ -6,7 +6,7 @@ from __future__ import annotations
 import threading
 from functools import partial
 from time import monotonic
-from typing import Final
+from typing import Any, Final
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
@@ -16,7 +16,7 @@ from etcdkit.client.durations import Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import RpcClient
-from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT, Method
 from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lifecycle import END_SECONDS
 from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, detach, shielded, sleep
@@ -128,9 +128,13 @@ class Lease:
 
     def _revoke(self, number: int, deadline: float) -> bool:
         """Return False if another attempt may help. A lease that cannot be revoked ends by itself."""
+        return self._clean_up(REVOKE, rpc.LeaseRevokeRequest(ID=number), deadline)
+
+    def _clean_up(self, target: Method[Any], request: rpc.LeaseRevokeRequest | rpc.TxnRequest, deadline: float) -> bool:
+        """Send a request, also after a `close`. Return False if another attempt may help."""
         for client in (self._keeper.client, self._keeper.spare):
             try:
-                borrow_rpc(client).call(REVOKE, rpc.LeaseRevokeRequest(ID=number), max(deadline - monotonic(), 0.0))
+                borrow_rpc(client).call(target, request, max(deadline - monotonic(), 0.0))
                 return True
             except EtcdError as error:
                 if error.reason != CLOSED_REASON:
