@@ -178,6 +178,27 @@ def test_ctrl_c_at_a_password_restores_the_echo(tmp_path):
         assert termios.tcgetattr(terminal)[3] & termios.ECHO
 
 
+def test_the_line_of_a_prompt_ends_before_the_next_output(tmp_path):
+    keyboard, terminal = pty.openpty()
+    limits = ["--dial-timeout=10ms", "--command-timeout=10ms"]
+    command = [ours_binary("etcdctl"), f"--endpoints=unix://{tmp_path}/none", *limits, "--user=root", "get", "k"]
+    files = {"stdin": terminal, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    environment = clean_environment({"PYTHONUNBUFFERED": ""})
+    with (
+        open(keyboard, "wb", 0) as keys,
+        open(terminal),
+        subprocess.Popen(command, env=environment, start_new_session=True, **files) as asking,
+    ):
+        try:
+            read_until(asking, b"Password: ")
+            keys.write(b"secret\n")
+            output, _ = asking.communicate(timeout=PATIENCE_SECONDS)
+        finally:
+            asking.kill()
+
+    assert output.startswith(b"\n") and b"Error: " in output
+
+
 def test_a_command_with_threads_asks_for_the_password_once(tmp_path):
     keyboard, terminal = pty.openpty()
     endpoints = f"--endpoints=unix://{tmp_path}/a,unix://{tmp_path}/b"

@@ -45,12 +45,15 @@ def _ask_terminal(question: str) -> bytes:
     try:
         return os.fsencode(getpass(question, sys.stdout))
     except EOFError:
+        print()
         raise Exit(BAD_ARGS, "failed to ask password: EOF") from None
     except UnicodeError:
+        print()
         raise Exit(BAD_ARGS, "failed to ask password: it is no text in the locale's encoding; use a pipe") from None
     except KeyboardInterrupt:
         signal.signal(signal.SIGINT, handler)
         signal.raise_signal(signal.SIGINT)
         raise
     finally:
+        sys.stdout.flush()  # the end of the prompt's line; results are written past this buffer
         signal.signal(signal.SIGINT, handler)
