@@ -18,10 +18,13 @@ import json
 from binascii import a2b_base64, b2a_base64
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing
-from typing import Any, BinaryIO, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, BinaryIO, Final, NamedTuple
 
 from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.pb import kv_pb2
+
+if TYPE_CHECKING:
+    from _typeshed import WriteableBuffer
 
 # Enough for a value of 48 MiB; upstream advises against requests above 10 MiB.
 LINE_CHARACTERS_MAX: Final = 64 * 1024 * 1024
@@ -111,7 +114,7 @@ def read_export(file: BinaryIO, namespace: bytes = b"") -> Iterator[ExportedKey]
 
 
 def _read_lines(file: BinaryIO) -> Generator[str]:
-    lines = io.TextIOWrapper(file, "utf-8-sig")
+    lines = io.TextIOWrapper(io.BufferedReader(_Borrowed(file)), "utf-8-sig")
     try:
         while text := lines.readline(LINE_CHARACTERS_MAX + 1):
             if "\0" in text[:2]:  # UTF-16 without its mark is valid UTF-8
@@ -119,12 +122,27 @@ def _read_lines(file: BinaryIO) -> Generator[str]:
             yield text
     except UnicodeDecodeError:
         raise NotUtf8Error from None
-    except OSError:
-        raise
-    except Exception as error:  # For a cut or corrupt file, gzip, lzma and zipfile each have their own errors.
-        raise OSError(str(error)) from error
-    finally:
-        lines.detach()  # The caller's file stays open.
+
+
+class _Borrowed(io.RawIOBase):
+    """The caller's file, which stays open. It needs only `read`, as a download or a member of a tar stream has."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self._file = file
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: WriteableBuffer, /) -> int:
+        room = memoryview(buffer)
+        try:
+            data = self._file.read(len(room))
+        except OSError:
+            raise
+        except Exception as error:  # For a cut or corrupt file, gzip, lzma and zipfile each have their own errors.
+            raise OSError(str(error)) from error
+        room[: len(data)] = data
+        return len(data)
 
 
 def _parse_line(text: str, line: int) -> dict[str, Any]:

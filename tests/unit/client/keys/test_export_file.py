@@ -1,4 +1,5 @@
 import io
+from types import SimpleNamespace
 
 import pytest
 
@@ -17,7 +18,7 @@ KEYS = [
 
 
 class SlowPipe(io.BytesIO):
-    def read1(self, size):
+    def read(self, size):
         return super().read(1)
 
 
@@ -60,6 +61,12 @@ def test_exports_may_be_joined_and_sorted():
 def test_an_empty_input_is_refused(content):
     with pytest.raises(InvalidLine, match="the input is empty"):
         read(content)
+
+
+def test_a_stream_needs_only_read():
+    stream = SimpleNamespace(read=io.BytesIO(SAVED.encode()).read)
+
+    assert [each.key for each in read_export(stream)] == [key for key, _, _ in KEYS]
 
 
 @pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
