@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
@@ -72,17 +72,18 @@ def get_database_to_rewrite(data_dir: DataDir) -> DatabaseFacts:
     """For commands that keep all keys as they are. They have no --wal-dir, and `member/wal` may be an unused log."""
     facts = inspect(data_dir)
     if facts.needs_upgrade:
-        raise find_mismatch(facts) or StorageError(f"{data_dir.path} has changed since its upgrade; try again")
+        raise find_mismatch(facts) or StorageError(f"{data_dir.path} is of an earlier release: start the member once")
     return facts.database if facts.database.is_intact else get_database(facts)
 
 
 @contextmanager
-def rewriting_database(data_dir: DataDir) -> Iterator[None]:
+def rewriting_database(data_dir: DataDir, report: Callable[[str], None]) -> Iterator[None]:
     """Guard a command that changes the database: no member starts meanwhile, and root leaves no file of its own.
 
-    The directory is upgraded first.
+    The directory is upgraded first. `report` gets a line if that has changed the store.
     """
-    upgrade(data_dir, silent_logger(), is_log_known=False)
+    if upgrade(data_dir, silent_logger(), is_log_known=False):
+        report(f"Upgraded {data_dir.path} to the format of this release.\n")
     file = data_dir.db
     with data_dir.lock(with_db=False), ExitStack() as stack:
         if file.exists():

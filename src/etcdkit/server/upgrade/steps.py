@@ -52,8 +52,8 @@ STORE_STEPS: Final[tuple[Step, ...]] = (move_store, convert_lmdb, add_checksums,
 
 def upgrade(
     data_dir: DataDir, log: logging.Logger, progress: StartProgress | None = None, *, is_log_known: bool = True
-) -> None:
-    """Run the steps that are due. Raise StorageError, and StoreDamaged if a step finds corruption.
+) -> bool:
+    """Run the steps that are due; return whether the store had any. Raise StorageError, or StoreDamaged at corruption.
 
     Without `is_log_known`, the member may have a --wal-dir. The steps that need its log then wait for its next start.
     """
@@ -62,17 +62,19 @@ def upgrade(
     try:
         is_store_due = any(step.is_due(data_dir) for step in steps)
         if not is_store_due and not merge_record.is_due(data_dir):
-            return
+            return False
         with _locking(data_dir), inheriting_owner(data_dir.member, *_list_new_files(data_dir)):
             facts = inspect(data_dir, progress=progress) if is_store_due else None
             merge_record.check_room_for(data_dir)
-            if facts and _may_change_store(facts, is_log_known=is_log_known):
+            is_changed = facts is not None and _may_change_store(facts, is_log_known=is_log_known)
+            if facts and is_changed:
                 _check_room_for_store(facts)
                 check_unchanged(facts, with_log=True)
                 with progress.step("upgrading the store"):
                     _run(steps, facts, log)
             if merge_record.is_due(data_dir):
                 merge_record.run(data_dir)
+            return is_changed
     except (OSError, lmdb.Error) as error:
         raise StorageError(f"cannot upgrade {data_dir.path} from an earlier release: {error}") from error
 
@@ -85,7 +87,9 @@ def _run(steps: list[Step], facts: Facts, log: logging.Logger) -> None:
 
 def _may_change_store(facts: Facts, *, is_log_known: bool) -> bool:
     if not is_log_known:
-        return facts.needs_upgrade and not find_two_databases(facts)
+        # Only the log tells a restored `db` from one that was left behind after its import.
+        is_clear = facts.second is None or facts.log.is_intact
+        return facts.needs_upgrade and is_clear and not find_two_databases(facts)
     # `finish_move` sets later `.snap` files aside.
     return isinstance(decide_by_files(replace(facts, unrecorded_snapshot=Snapshot())), Plan)
 

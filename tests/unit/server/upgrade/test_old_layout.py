@@ -195,6 +195,29 @@ def test_a_scripted_restore_replaces_the_old_store_which_stays_readable(old, tmp
         assert read_keys(rescued.database) == keys
 
 
+@pytest.mark.parametrize("old", ["0.3.0"], indirect=True)
+def test_without_the_log_no_offline_command_chooses_between_a_restore_and_the_old_store(old, tmp_path):
+    serve(tmp_path / "source", "restored")
+    utl("snapshot", "restore", tmp_path / "source/data", f"--data-dir={tmp_path}/new")
+    for name in ("snap", "wal"):
+        shutil.rmtree(old.member / name)
+    (tmp_path / "new/member/snap").rename(old.member / "snap")
+    restored = old.db.read_bytes()
+
+    with pytest.raises(StorageError):
+        defragment(str(old.path))
+
+    assert old.db.read_bytes() == restored
+    (tmp_path / "new/member/wal").rename(old.member / "wal")
+    assert serve(tmp_path) == ["restored"]
+
+
+def test_an_offline_command_says_that_it_has_upgraded_the_directory(old, capfd):
+    for count in (1, 0):
+        defragment(str(old.path))
+        assert capfd.readouterr().err.count("to the format of this release") == count
+
+
 @only_0_4
 def test_the_store_that_was_moved_aside_before_a_late_mount_is_taken(old):
     keys = stored_keys(old)

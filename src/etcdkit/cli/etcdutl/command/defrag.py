@@ -38,7 +38,7 @@ def defragment(data_dir: str, lock_seconds: float = inf) -> None:
     directory = DataDir(Path(data_dir))
     for lock in directory.lock_files() if find_store_file(directory) else [directory.db]:
         wait_for_lock(str(lock), lock_seconds, lambda: print_error(WAITING.format(directory.db)))
-    with rewriting_database(directory):
+    with rewriting_database(directory, print_error):
         database = get_database_to_rewrite(directory)
         _run(os.path.normpath(database.path), _defragment_bolt if database.is_bolt else defragment_store)
 

@@ -41,7 +41,7 @@ def run(session: OfflineSession) -> None:
         raise Exit(ERROR, f"stat {os.path.normpath(data_dir.db)}: no such file or directory")
     wait_closed(flags.string("data-dir"), session.lock_seconds)
     try:
-        with rewriting_database(data_dir):
+        with rewriting_database(data_dir, print_error):
             migrate(data_dir, target, is_forced=flags.boolean("force"), log=_log)
     except MigrationRefused as error:
         if str(error) == "missing term information":
