@@ -58,6 +58,7 @@ def compare_commands(program, table, path):
 def test_the_tools(version, name, table):
     # The first has no effect here, and the second follows ETCDCTL_BEHAVE_AS.
     known = {"--initial-memory-map-size=0", "--timeout=10s"}
+    known |= {"--bump-revision=", "--bump-revision=0"}  # a restore bumps by default
 
     assert set(compare_commands(go_etcd(version) / name, table, [table.ROOT])) - known == set()
 

@@ -26,6 +26,12 @@ DIFFERENCES = (
         r"|.*/readyz\?verbose",
     ),
     Difference(
+        "A grant begins with a read, which shows whether it would take effect.",
+        ours=TIMED_OUT,
+        upstream=TIMED_OUT,
+        questions=r"Auth/RoleGrantPermission\+?",
+    ),
+    Difference(
         "Health checks fail alike, but name their own cause.",
         ours=r"\{health=false reason=(RANGE|GET) ERROR:.*|.*\[-\]linearizable_read failed.*",
         upstream=r"\{health=false reason=(RANGE|GET) ERROR:.*|.*\[-\]linearizable_read failed.*",

@@ -61,10 +61,8 @@ def test_members_without_own_urls_are_found_only_among_the_endpoints(tmp_path):
             done = ctl(shared, PATIENT_COMMAND, *words)
             assert done.returncode == 1 and done.stderr.count("answers there") == 2, done.stderr
             assert all(line.count("answers there") <= 1 for line in done.stderr.splitlines()), done.stderr
-        assert (
-            ctl(shared, PATIENT_COMMAND, "endpoint", "health", "--cluster").stderr.count("belongs to several members")
-            == 1
-        )
+        done = ctl(shared, PATIENT_COMMAND, "endpoint", "health", "--cluster")
+        assert done.returncode == 1 and done.stderr.count("answered in place of member") == 2, done.stderr
         wait_until(lambda: verdict_of_etcdctl(shared) == "Health unknown: other members answer in place of m1 and m2")
 
         wait_until(lambda: verdict_of_etcdctl(endpoints) == "Healthy: tolerates 1 failure")

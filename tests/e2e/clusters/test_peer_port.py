@@ -134,6 +134,7 @@ def test_promotions_and_the_dashboard(site):
     site.start(last, *joining, "--client-cert-allowed-hostname=not-the-dashboard")
     members = wait_until(promote_by_certificate, ignoring=LearnerNotReady).members
     assert [member.isLearner for member in members] == [False] * 3
+    root = site.token(b"root")  # the new member cannot know the age of the earlier login
 
     def ask(name, **fields):
         headers = {"X-Etcd-Dashboard": "1", "X-Etcd-Token": root}

@@ -168,7 +168,8 @@ def test_the_advice_after_a_lost_disk_keeps_the_standby_a_learner(sites):
     member = sites.start("standby", "a1", "standby")
     member.wait_logged("To replace this member")
     member.stop()
-    for command in re.findall(r"`etcdctl (member [^`]*)`", member.log_tail())[-2:]:
+    *_, remove, add = re.findall(r"`etcdctl (member [^`]*)`", member.log_path.read_text())
+    for command in (remove, add):
         assert ctl_at(sites.target, *shlex.split(command), PATIENT).returncode == 0
     sites.start_standby()
     wait_for_no_lag(sites.target)

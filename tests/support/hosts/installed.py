@@ -71,13 +71,17 @@ class Service:
 
     def wait_until_ready(self) -> None:
         deadline = time.monotonic() + PATIENCE_SECONDS
+        while (message := self._receive(deadline)) != b"READY=1":
+            assert message.startswith(b"EXTEND_TIMEOUT_USEC="), message  # it waits for its peers
+
+    def _receive(self, deadline: float) -> bytes:
         while not select.select([self._receiver], [], [], 0.1)[0]:
             ended = self.process.poll() is not None
             assert not ended and time.monotonic() < deadline, f"it does not serve:\n{self.log_path.read_text()[-2000:]}"
         message, ancillary, _, _ = self._receiver.recvmsg(1000, socket.CMSG_SPACE(_CREDENTIALS.size))
-        assert message == b"READY=1"
         # systemd listens to the main process alone (NotifyAccess=main).
         assert _CREDENTIALS.unpack(ancillary[0][2])[0] == self.process.pid
+        return message
 
     def wait_until_ended(self) -> tuple[int, str]:
         """Return the exit code, and what it wrote."""
