@@ -161,6 +161,10 @@ class RaftLoop:
         return self._raft.pending_snapshot_index
 
     @property
+    def has_unapplied_conf_changes(self) -> bool:
+        return self._raft.has_unapplied_conf_changes
+
+    @property
     def leads_with_all_applied(self) -> bool:
         """Whether this member leads, and has applied all entries of earlier terms."""
         return self._raft.is_leader and self._raft.applied_term == self._raft.term

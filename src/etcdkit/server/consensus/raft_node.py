@@ -33,6 +33,7 @@ from etcdkit.raft.constants import (
     MSG_VOTE,
     MSG_VOTE_RESP,
 )
+from etcdkit.raft.election import has_unapplied_conf_changes
 from etcdkit.raft.rawnode import RawNode
 from etcdkit.raft.status import FullStatus
 from etcdkit.raft.storage import MemoryStorage
@@ -76,6 +77,10 @@ class RaftNode:
     def applied_term(self) -> int:
         """The term of the last applied entry; 0 while a leader's snapshot waits to replace it."""
         return self._raft.log.term_or_zero(self.applied_index)
+
+    @property
+    def has_unapplied_conf_changes(self) -> bool:
+        return has_unapplied_conf_changes(self._raft)
 
     @property
     def last_index(self) -> int:

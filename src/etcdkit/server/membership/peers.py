@@ -104,16 +104,17 @@ class Peers:
     def _is_from_stranger(self, message: Message) -> bool:
         """Only a member without peers can tell: any other may be behind, and not know a new member yet.
 
-        A member that was just removed is still heard, until `is_removed` lets the transport refuse it.
+        A member that was just removed is still heard, until `is_removed` lets the transport refuse it. The first member
+        of a grown cluster has no peers at the beginning of its replay, but its log has them.
         """
         if self._known or self._membership.find_member(self._member_id) is None:
             return False
-        return not self._membership.is_removed(message.from_)
+        return not (self._membership.is_removed(message.from_) or self._raft_loop.has_unapplied_conf_changes)
 
     def _stop_for_other_leader(self, message: Message) -> None:
         """A cluster that has grown from one member calls that member, also after it has begun again without data.
 
-        Both would serve under one cluster ID. While this member replays its log, the caller may be a later member.
+        Both would serve under one cluster ID. Before this member leads, it serves nothing.
         """
         if message.type in (MSG_HEARTBEAT, MSG_APP) and self._raft_loop.leads_with_all_applied:
             self._raft_loop.fail(StorageError(OTHER_LEADER_TEXT % format_id(message.from_)))

@@ -99,7 +99,7 @@ def test_a_snapshot_message_without_a_database_is_dropped(tmp_path: Path) -> Non
     run(scenario())
 
 
-def test_another_leader_stops_a_member_without_peers_but_not_during_its_replay(tmp_path: Path) -> None:
+def test_another_leader_stops_a_member_without_peers_once_it_leads(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_member(tmp_path) as member:
             own_id = member.member_id
