@@ -68,14 +68,14 @@ def start_processes(lease_id):
     mirror = f"make-mirror --prefix=key --dest-user={LOGIN} {FILES.replace('--', '--dest-')} {ANY_MEMBER}"
     commands = {
         "backup": f"{BY_SRV} snapshot save --dial-timeout=5s --every=5s backup",
-        "archiver": f"{BY_SRV} snapshot save --incremental --every=2s archiver",
+        "archiver": f"{BY_SRV} snapshot save --incremental --allow-missing-v2 --every=2s archiver",
         "watch": f"{BY_NAME} {patient} watch key --rev=1",
         "mirror": f"{BY_NAME} {patient} {mirror} --dest-prefix=copy",
         "lock": f"{BY_NAME} {patient} lock --ttl=600 lock",
         "elect": f"{BY_NAME} {patient} elect elect first",
         "observer": f"{BY_NAME} {patient} elect --listen elect",
         "dashboard": f"{BY_NAME} dashboard --port=8080",
-        "stranded-backup": f"{FIRST_MEMBER} snapshot save --incremental --every=2s stranded-backup",
+        "stranded-backup": f"{FIRST_MEMBER} snapshot save --incremental --allow-missing-v2 --every=2s stranded-backup",
         "stranded-watch": f"{FIRST_MEMBER} {patient} watch key --rev=1",
         "stranded-mirror": f"{FIRST_MEMBER} {patient} {mirror} --dest-prefix=stranded-copy",
     }
@@ -84,7 +84,7 @@ def start_processes(lease_id):
         "stranded-gateway": f"gateway start {FIRST_MEMBER} --listen-addr={STRANDED_GATEWAY} --retry-delay=1s",
         "grpc-proxy": f"grpc-proxy start {BY_NAME} {FILES} --listen-addr={GRPC_PROXY}",
         "v2-proxy": f"--proxy=on --listen-client-urls=http://{V2_PROXY} --initial-cluster=a={url_of('a', 2380)} "
-        f"--proxy-refresh-interval=1000 {' '.join(MEMBER_TLS)}",
+        f"--proxy-refresh-interval=1000 {' '.join(flag for flag in MEMBER_TLS if flag != '--client-cert-auth')}",
     }
     lines = {name: f"etcdctl {FILES} --user={LOGIN} {line}" for name, line in commands.items()}
     lines |= {name: f"etcd {line}" for name, line in proxies.items()}
