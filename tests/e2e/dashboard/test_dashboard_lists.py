@@ -113,6 +113,34 @@ def test_leases_and_their_keys_have_pages(page, client):
     page.wait_text("This lease has ended.")
 
 
+@pytest.mark.parametrize("others", [0, 205])
+def test_a_lease_does_not_end_with_a_key_that_was_not_confirmed(page, client, others):
+    lease = client.lease.grant(900).ID
+    walk.put_many(client, [*(b"/held/%03d" % number for number in range(others)), b"/job/old"], lease=lease)
+    walk.go(page, f"leases/{lease:x}")
+    page.click("End")
+    client.kv.delete(b"/job/old")
+    client.kv.put(b"/job/new", b"", lease=lease)
+    page.click("End lease")
+    page.wait_text("its keys have changed meanwhile")
+    assert client.kv.get(b"/job/new").kvs
+    if not others:
+        client.kv.delete(b"/job/new")  # Fewer keys need no new question.
+    page.click("End lease")
+    page.wait_text("This lease has ended.")
+
+
+@pytest.mark.parametrize(("count", "end"), [(1, "The key was created here."), (2, "have been compacted.")])
+def test_a_compacted_history_has_the_current_version(page, client, count, end):
+    for _ in range(count):
+        client.kv.put(b"k", b"value")
+    client.kv.compact(client.kv.put(b"other", b"").header.revision)
+    walk.open_key(page, "k")
+    page.click("History")
+    page.wait_text(end)
+    assert f"Version {count} at revision" in page.text
+
+
 def test_a_view_that_is_left_while_it_loads_asks_no_more(page):
     page.run(COUNT_REQUESTS)
     # Timers run at once, so that a poll that is left would show itself within a few requests of the others.

@@ -10,6 +10,7 @@ etcd lists all leases or none. So a user who is not root gets the leases of the 
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import re
 from collections.abc import Iterable, Sequence
 from typing import Any, Final, NamedTuple
@@ -149,9 +150,15 @@ def _describe(lease: _Lease, rights: Rights | None, shown: list[bytes]) -> dict[
         "granted": lease.granted,
         "keys": [encode(key) for key in shown],
         "key_count": len(lease.keys),
+        "keys_digest": _digest(lease.keys),
         "has_hidden_keys": lease.has_hidden_keys,
         "may_end": may_write and not lease.has_hidden_keys,
     }
+
+
+def _digest(keys: list[bytes]) -> str:
+    """Return a text by which the page sees that a lease has other keys, also among those that it does not show."""
+    return hashlib.sha256(b"".join(b"%d:%b" % (len(key), key) for key in keys)).hexdigest()
 
 
 def _find_queues(leases: Iterable[_Lease]) -> Sequence[bytes]:

@@ -6,6 +6,8 @@ const BODY_BYTES_MAX = 4 * 1024 * 1024;
 
 // How long the server may be silent. A member gives up a request after 7 s, and a client that is limited waits for 10 s.
 const TIMEOUT = 20000;
+// `fetch` does not tell how far an upload has come. So a request gets the time that it needs at 64 kbit/s on top.
+const UPLOAD_BYTES_PER_MILLISECOND = 8;
 // The pulse is repeated anyway, and a browser has few connections. The others take as long as the store is large.
 const TIMEOUTS = { pulse: 4000, compact: 3600000, defragment: 3600000, snapshot: 3600000 };
 // The statuses of a cancelled request, of an unavailable cluster, and of a proxy without an answer.
@@ -68,8 +70,9 @@ class Exchange {
   }
 
   // Waits for the head of the response, or for a piece of its body.
-  async wait(coming) {
-    const timer = this.limit < Infinity && setTimeout(() => this.own.abort(), this.limit);
+  async wait(coming, uploadedBytes = 0) {
+    const limit = this.limit + Math.floor(uploadedBytes / UPLOAD_BYTES_PER_MILLISECOND);
+    const timer = limit < Infinity && setTimeout(() => this.own.abort(), limit);
     try {
       return await coming;
     } catch (error) {
@@ -91,7 +94,8 @@ async function send(name, fields, exchange) {
   if (token) headers["X-Etcd-Token"] = token;
   const body = new Blob([JSON.stringify(fields)]);
   if (body.size > BODY_BYTES_MAX) throw new Refused("The request is too large for the dashboard.", 413);
-  const response = await exchange.wait(fetch(`api/${name}`, { method: "POST", headers, body, signal: exchange.signal }));
+  const coming = fetch(`api/${name}`, { method: "POST", headers, body, signal: exchange.signal });
+  const response = await exchange.wait(coming, body.size);
   if (response.ok) return response;
   const text = await exchange.wait(response.text());
   let reason = text.trim();
@@ -113,7 +117,14 @@ async function send(name, fields, exchange) {
 
 export async function ask(name, fields = {}, signal = undefined) {
   const exchange = new Exchange(name, signal);
-  return exchange.wait((await send(name, fields, exchange)).json());
+  const response = await send(name, fields, exchange);
+  let text = "";
+  for await (const piece of exchange.pieces(response.body.pipeThrough(new TextDecoderStream()))) text += piece;
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new Refused(NO_SERVER, 0, true); // The answer was cut off, or is a proxy's own.
+  }
 }
 
 // Calls `take` with each line of an answer that has no end, or a late one.

@@ -7,7 +7,7 @@ import { loadSession, logOut, session } from "./api.js";
 import { confirm, suspendDialogs } from "./dialog.js";
 import { el, icon } from "./dom.js";
 import { countDrafts, dropDraftsOfOthers } from "./drafts.js";
-import { markOutdated } from "./outdated.js";
+import { markLate, markOutdated } from "./outdated.js";
 import * as access from "./pages/access.js";
 import * as care from "./pages/care.js";
 import * as cluster from "./pages/cluster.js";
@@ -77,6 +77,7 @@ function askForLogin() {
   if (isLoggingIn) return;
   isLoggingIn = true;
   stopPulse();
+  markLate(0);
   document.body.classList.add("is-logging-in");
   page.className = "";
   const [user, resumeDialogs] = [session.user, suspendDialogs()];
@@ -141,6 +142,7 @@ document
     ),
   );
 observeAge(markOutdated);
+document.addEventListener("late", (event) => markLate(event.detail));
 observe((state, error) => {
   const tone = error || outdated() ? "bad" : state.verdict.tone;
   document.querySelector('#nav a[data-view="cluster"]').dataset.tone = tone;

@@ -20,6 +20,13 @@ export function markOutdated(age) {
   );
 }
 
+// `at` is when the oldest late reading was read, or 0. The note floats, so that nothing moves when it comes and goes.
+export function markLate(at) {
+  const note = document.getElementById("late");
+  note.hidden = !at;
+  note.textContent = at ? `Reading is slow. Parts of this page are from ${showTime(at)}.` : "";
+}
+
 // `etcdctl dashboard` needs no such links: it goes on with another member by itself.
 function otherMembers() {
   const others = (overview()?.members ?? [])

@@ -4,11 +4,14 @@
 // isPast: whether the user has asked for old changes }.
 
 import { ask, follow } from "./api.js";
+import { ChangeLog } from "./change-log.js";
 import { showNumber, showTime } from "./text.js";
 
 const REOPEN = 1000;
 // After a longer interruption, the user decides whether the missed changes are read.
 const CATCH_UP_MAX = 10000;
+// A watch is stuck if it lacks a change so long after another watch has got it.
+const LAG_MAX = 2000;
 
 // Calls `take` with each change, and `tell` with "" or with what is wrong. Ends with `signal`, or with a refusal.
 export async function watch(place, { take, tell, signal }) {
@@ -42,6 +45,19 @@ export async function watch(place, { take, tell, signal }) {
     if (place.revision && !isCompacted) place.lostAt ||= Date.now();
     await new Promise((resolve) => setTimeout(resolve, REOPEN));
   }
+}
+
+// Calls `onStuck` if the watch of `place` misses the next change that a second watch gets. Ends with `signal`.
+//
+// A quiet watch looks like one that hangs. To replace it on suspicion would make a gap: it knows only the revision of
+// its last change, which may be compacted.
+export function checkWatch(place, onStuck, signal) {
+  const found = new AbortController();
+  function take({ revision }) {
+    found.abort();
+    setTimeout(() => !signal.aborted && place.revision <= revision && onStuck(), LAG_MAX);
+  }
+  watch({ ...place, log: new ChangeLog() }, { take, tell: () => {}, signal: AbortSignal.any([signal, found.signal]) });
 }
 
 async function checkDistance(place, signal) {

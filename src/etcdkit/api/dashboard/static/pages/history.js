@@ -12,8 +12,9 @@ import { valueForms, withTabs } from "./forms.js";
 
 const note = (text) => el("p", { class: "soft" }, text);
 
-// `modified` is the key's revision at `revision`, or 0 if it does not exist then.
-export function showHistory({ key, modified, revision }, context) {
+// `pair` is the key at `revision`, or null if it does not exist then.
+export function showHistory({ key, pair, revision }, context) {
+  const modified = pair?.modified ?? 0;
   const box = el("div", { class: "history" });
   const end = el("div", { class: "actions pager" });
   box.append(end);
@@ -28,14 +29,14 @@ export function showHistory({ key, modified, revision }, context) {
   }
   // The oldest version of a page is shown with the next one, which has the version to compare it with.
   async function read(from, held = []) {
-    const answer = await ask("history", { key, revision: from });
+    const answer = held[0]?.version === 1 ? { versions: [] } : await ask("history", { key, revision: from });
     const versions = [...held, ...answer.versions];
     if (answer.next && versions.length === 1) return read(answer.next, versions);
     const shown = answer.next ? versions.slice(0, -1) : versions;
     end.before(...shown.map((version, at) => entry(version, versions[at + 1], modified, context)));
-    const created = versions.at(-1)?.created;
+    const { created, version: oldest } = versions.at(-1) ?? {};
     if (answer.next) end.replaceChildren(offer("Show older versions", () => read(answer.next, versions.slice(-1))));
-    else if (answer.end === "compacted") end.replaceChildren(note("Older versions have been compacted."));
+    else if (oldest !== 1) end.replaceChildren(note("Older versions have been compacted."));
     else end.replaceChildren(note("The key was created here."), created > 2 ? offerSearch(created - 1) : "");
   }
   // It reads each revision, so it runs only on request, and ends with the view.
@@ -53,7 +54,8 @@ export function showHistory({ key, modified, revision }, context) {
     end.replaceChildren(note("The history that is not compacted has no earlier version."));
   }
   const offerSearch = (from) => offer("Look for deleted versions", () => search(from));
-  if (modified) run(() => read(modified));
+  // The newest version is not read again: the revision that wrote it may be compacted.
+  if (pair) run(() => read(modified - 1, [pair]));
   else end.append(offerSearch(revision));
   return box;
 }

@@ -7,7 +7,7 @@ import { ask, session } from "../api.js";
 import { confirm, notice } from "../dialog.js";
 import { button, dataTable, el, link } from "../dom.js";
 import { asText, keyAddress, plural, readKey, showKey, showNumber, showSeconds, toBytes } from "../text.js";
-import { timeLeft } from "./time-left.js";
+import { readLeases, timeLeft } from "./time-left.js";
 
 const KEYS_IN_ROW = 3;
 const KEYS_IN_DIALOG = 10;
@@ -59,7 +59,7 @@ function inPages(box, fields, draw, beside = null) {
     return again();
   };
   const again = poll(box, {
-    read: (signal) => ask("leases", { ...fields(), ...pages.at(-1), name: session.user }, signal),
+    read: (signal) => readLeases({ ...fields(), ...pages.at(-1), name: session.user }, signal),
     draw: (answer) => {
       const [content, where] = draw(answer, pages.at(-1).start);
       const pager = el(
@@ -145,7 +145,7 @@ function leaseTable(leases, go) {
 }
 
 function time(lease) {
-  return el("span", {}, timeLeft(lease.left), el("small", {}, ` of ${showSeconds(lease.granted)}`));
+  return el("span", {}, timeLeft(lease), el("small", {}, ` of ${showSeconds(lease.granted)}`));
 }
 
 function hiddenKeys(lease) {
@@ -156,11 +156,17 @@ function endButton(lease) {
   return lease.may_end && button("End …", () => revoke(lease), { class: "small change" });
 }
 
-// If the lease has more keys than were confirmed, this asks again, with a `warning`.
+// An answer lists only some keys of a large lease. Then any change of its keys may hide a new one.
+function hasOtherKeys(now, confirmed) {
+  if (now.keys_digest === confirmed.keys_digest) return false;
+  return now.keys.length < now.key_count || now.keys.some((key) => !confirmed.keys.includes(key));
+}
+
+// If the lease has other keys than were confirmed, this asks again, with a `warning`.
 async function revoke(lease, warning = "") {
   const more = lease.key_count - Math.min(lease.keys.length, KEYS_IN_DIALOG);
   const names = lease.keys.slice(0, KEYS_IN_DIALOG).map((key) => el("li", {}, el("code", {}, showKey(key))));
-  let grown = null;
+  let changed = null;
   await confirm({
     title: "End this lease?",
     body: [
@@ -177,10 +183,11 @@ async function revoke(lease, warning = "") {
     tone: "danger",
     action: async () => {
       const [now] = (await ask("leases", { lease: lease.id, name: session.user })).leases;
-      if (now?.key_count > lease.key_count) return void (grown = now);
+      if (now?.has_hidden_keys) throw new Error("The lease has not ended: it has got keys that you may not read.");
+      if (now && hasOtherKeys(now, lease)) return void (changed = now);
       if (now) await ask("revoke", { lease: lease.id }).finally(readAgain);
       notice("The lease has ended.");
     },
   });
-  if (grown) await revoke(grown, "The lease has not ended: it has got more keys meanwhile.");
+  if (changed) await revoke(changed, "The lease has not ended: its keys have changed meanwhile.");
 }

@@ -8,7 +8,7 @@ import { CHANGES_MAX, ChangeLog } from "../change-log.js";
 import { button, dataTable, el, link } from "../dom.js";
 import { mayAllBelow, readablePrefix } from "../rights.js";
 import { keyAddress, plural, readAddress, readKey, showKey, showNumber, showTime } from "../text.js";
-import { watch } from "../watch.js";
+import { checkWatch, watch } from "../watch.js";
 
 const PREVIEW_MAX = 300;
 const DRAW_PAUSE = 100;
@@ -93,7 +93,14 @@ export function show(page, [path, from, skipped], go) {
   start();
   draw();
   // The watch may be on a member that still hangs, while another one answers.
-  const endObserving = observeAge((age) => age || watching.signal.aborted || start());
+  let checking = new AbortController();
+  const endObserving = observeAge((age) => {
+    checking.abort();
+    if (age || watching.signal.aborted) return;
+    checking = new AbortController();
+    if (place.revision) checkWatch(place, start, AbortSignal.any([checking.signal, watching.signal]));
+    else start();
+  });
   return () => {
     watching.abort();
     endObserving();

@@ -10,7 +10,7 @@ import { showKey, showSize } from "../text.js";
 import { edit } from "./editor.js";
 import { valueForms, withTabs } from "./forms.js";
 import { showHistory } from "./history.js";
-import { timeLeft } from "./time-left.js";
+import { readLeases, timeLeft } from "./time-left.js";
 
 export function showValue(page, key, { changed }) {
   const body = el("div", { class: "stack" });
@@ -34,8 +34,9 @@ function follow(key, context) {
   const tab = { name: "" };
   let [revision, history] = [0, null];
   // A history that the user is reading stays when the key changes.
-  function keptHistory(modified) {
-    history ??= { modified, node: showHistory({ key, modified, revision }, context) };
+  function keptHistory(pair) {
+    const modified = pair?.modified ?? 0;
+    history ??= { modified, node: showHistory({ key, pair, revision }, context) };
     if (history.modified === modified) return history.node;
     const renew = button("Show the newest versions", () => {
       history = null;
@@ -52,14 +53,14 @@ function follow(key, context) {
   function draw(pair) {
     if (tab.name !== "History" || !pair || !history?.modified) history = null;
     if (!pair)
-      return box.replaceChildren(el("p", { class: "soft" }, "This key does not exist (any more)."), keptHistory(0));
+      return box.replaceChildren(el("p", { class: "soft" }, "This key does not exist (any more)."), keptHistory(null));
     const actions = el(
       "div",
       { class: "actions", hidden: !may("write", key) },
       button("Edit", () => context.openEditor(pair), { class: "change main" }),
       button("Delete …", () => remove(pair, context), { class: "change danger" }),
     );
-    const tabs = withTabs({ ...valueForms(pair.value), History: () => keptHistory(pair.modified) }, tab);
+    const tabs = withTabs({ ...valueForms(pair.value), History: () => keptHistory(pair) }, tab);
     box.replaceChildren(meta(pair), tabs, actions);
   }
   const fail = (error) => box.replaceChildren(el("p", { class: "error" }, error.message));
@@ -82,8 +83,8 @@ function meta(pair) {
 function leaseTime(lease) {
   const node = el("a", { href: `#/leases/${lease}` }, "…");
   poll(node, {
-    read: async (signal) => (await ask("leases", { lease }, signal)).leases[0],
-    draw: (found) => node.replaceChildren(...(found ? ["ends in ", timeLeft(found.left)] : ["has ended"])),
+    read: async (signal) => (await readLeases({ lease }, signal)).leases[0],
+    draw: (found) => node.replaceChildren(...(found ? ["ends in ", timeLeft(found)] : ["has ended"])),
     fail: () => node.replaceChildren(lease),
     pause: sparingly,
   });
