@@ -27,7 +27,7 @@ class Cluster:
         self.pauses: list[float] = []
         self.rpc = SimpleNamespace(lease=SimpleNamespace(renewal=lambda number: self))
         monkeypatch.setattr(module, "monotonic", lambda: self.now)
-        monkeypatch.setattr(keeper, "Background", lambda work, name: SimpleNamespace(start=lambda: None))
+        monkeypatch.setattr(keeper, "Background", lambda *_: SimpleNamespace(start=lambda: None))
         monkeypatch.setattr(runtime, "monotonic", lambda: self.now)
         self.lease = Lease(self, TTL)  # type: ignore[arg-type]
         self.lease.__enter__()
