@@ -91,10 +91,14 @@ class Settings(Generic[Model]):
         """Return when `current` or `error` shows the changes up to `revision`. Raise TimeoutError and Closed.
 
         ```python
-        from dataclasses import make_dataclass
+        from dataclasses import dataclass
+
+        @dataclass
+        class Shop:
+            price: int
 
         client.put("shop/price", "12")
-        with client.settings(make_dataclass("Shop", [("price", int)]), "shop/") as settings:
+        with client.settings(Shop, "shop/") as settings:
             settings.wait(client.put("shop/price", "13"), timeout=60)
             assert settings.current.price == 13
         ```
