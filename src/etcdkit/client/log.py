@@ -6,12 +6,15 @@ WARNING: an endpoint begins to fail. INFO: it is back, or a call is repeated. Ke
 from __future__ import annotations
 
 from functools import cache
-from typing import TYPE_CHECKING
+from time import monotonic
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     import logging
 
     from etcdkit.base.errors import EtcdError
+
+REMINDER_SECONDS: Final = 60.0
 
 
 @cache
@@ -28,6 +31,19 @@ def visible_logger(name: str) -> logging.Logger:
     import logging
 
     return logging.getLogger(name)
+
+
+class Reminder:
+    """Warns visibly of work that fails again and again: at once, and then once a minute."""
+
+    def __init__(self, logger_name: str) -> None:
+        self._logger_name = logger_name
+        self._next_at = monotonic()
+
+    def warn(self, text: str, *arguments: object) -> None:
+        if monotonic() >= self._next_at:
+            self._next_at = monotonic() + REMINDER_SECONDS
+            visible_logger(self._logger_name).warning(text, *arguments)
 
 
 def log_retry(path: bytes, error: EtcdError) -> None:

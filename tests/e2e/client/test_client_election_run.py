@@ -118,7 +118,7 @@ def test_a_campaign_waits_for_the_cluster(half, etcd_server, caplog, monkeypatch
     module = aio_election if HALVES[half] is AsyncClient else sync_election
     pause, pauses = module._pause, []
     monkeypatch.setattr(module, "_pause", lambda scope: pauses.append(scope) or pause(scope))
-    monkeypatch.setattr(module, "monotonic", lambda: 0.0)
+    monkeypatch.setattr("etcdkit.client.log.monotonic", lambda: 0.0)
 
     async def scenario(link):
         client = HALVES[half](link.endpoint, timeout=0.5)

@@ -6,8 +6,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing
 
 # sync: from inspect import iscoroutinefunction
-from time import monotonic
-from typing import Final, Self
+from typing import Self
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
@@ -21,14 +20,11 @@ from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.core.failure import is_transient
 from etcdkit.client.durations import Duration, Ttl
 from etcdkit.client.errors import LeaseLost
-from etcdkit.client.log import logger, visible_logger
+from etcdkit.client.log import Reminder, logger
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import KeyValue
-
-# How often a campaign says that it cannot reach the cluster.
-WARNING_SECONDS: Final = 60.0
 
 
 class AsyncLeadership(AsyncLock):
@@ -58,16 +54,14 @@ class _PatientLeadership(AsyncLeadership):
 
     async def __aenter__(self) -> Self:
         scope = AsyncScope(self._client)
-        warn_at = monotonic()
+        reminder = Reminder("etcdkit.election")
         while True:
             try:
                 return await super().__aenter__()
             except EtcdError as error:
                 if not is_transient(error):
                     raise
-                if monotonic() >= warn_at:
-                    warn_at = monotonic() + WARNING_SECONDS
-                    visible_logger("etcdkit.election").warning("campaigning again in %r after: %s", self._name, error)
+                reminder.warn("campaigning again in %r after: %s", self._name, error)
             await _pause(scope)
 
 

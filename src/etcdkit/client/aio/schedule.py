@@ -17,7 +17,7 @@ from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.watch import Output
-from etcdkit.client.log import logger
+from etcdkit.client.log import Reminder, logger
 from etcdkit.client.queues.format import SCHEDULES, Header, JobPut, now_microseconds
 from etcdkit.client.queues.schedule import SKEW, Cursor, Planner, decode_cursor, encode_cursor
 from etcdkit.client.queues.timetable import Timetable
@@ -104,12 +104,13 @@ class AsyncSchedule:
             self._watcher.close()
 
     async def _run(self, keeper: AsyncKeeper[AsyncStore], planner: Planner, stopping: AsyncFlag) -> None:
+        reminder = Reminder("etcdkit.schedule")
         while not stopping.is_set():
             try:
                 await self._step(keeper.client, planner, stopping)
             except (EtcdError, ValueError) as error:
                 if not stopping.is_set():
-                    logger().warning("%r adds no jobs, trying again: %s", self._key, error)
+                    reminder.warn("%r adds no jobs, trying again: %s", self._key, error)
                 await stopping.wait_for(RETRY_SECONDS)
 
     async def _step(self, client: AsyncStore, planner: Planner, stopping: AsyncFlag) -> None:

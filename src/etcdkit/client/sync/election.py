@@ -6,15 +6,14 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
 from inspect import iscoroutinefunction
-from time import monotonic
-from typing import Final, Self
+from typing import Self
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import is_transient
 from etcdkit.client.durations import Duration, Ttl
 from etcdkit.client.errors import LeaseLost
-from etcdkit.client.log import logger, visible_logger
+from etcdkit.client.log import Reminder, logger
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
@@ -26,9 +25,6 @@ from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.values import KeyValue
-
-# How often a campaign says that it cannot reach the cluster.
-WARNING_SECONDS: Final = 60.0
 
 
 class Leadership(Lock):
@@ -58,16 +54,14 @@ class _PatientLeadership(Leadership):
 
     def __enter__(self) -> Self:
         scope = Scope(self._client)
-        warn_at = monotonic()
+        reminder = Reminder("etcdkit.election")
         while True:
             try:
                 return super().__enter__()
             except EtcdError as error:
                 if not is_transient(error):
                     raise
-                if monotonic() >= warn_at:
-                    warn_at = monotonic() + WARNING_SECONDS
-                    visible_logger("etcdkit.election").warning("campaigning again in %r after: %s", self._name, error)
+                reminder.warn("campaigning again in %r after: %s", self._name, error)
             _pause(scope)
 
 

@@ -13,7 +13,7 @@ from weakref import WeakValueDictionary
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.watch import Output
-from etcdkit.client.log import logger
+from etcdkit.client.log import Reminder, logger
 from etcdkit.client.queues.format import SCHEDULES, Header, JobPut, now_microseconds
 from etcdkit.client.queues.schedule import SKEW, Cursor, Planner, decode_cursor, encode_cursor
 from etcdkit.client.queues.timetable import Timetable
@@ -105,12 +105,13 @@ class Schedule:
             self._watcher.close()
 
     def _run(self, keeper: Keeper[Store], planner: Planner, stopping: Flag) -> None:
+        reminder = Reminder("etcdkit.schedule")
         while not stopping.is_set():
             try:
                 self._step(keeper.client, planner, stopping)
             except (EtcdError, ValueError) as error:
                 if not stopping.is_set():
-                    logger().warning("%r adds no jobs, trying again: %s", self._key, error)
+                    reminder.warn("%r adds no jobs, trying again: %s", self._key, error)
                 stopping.wait_for(RETRY_SECONDS)
 
     def _step(self, client: Store, planner: Planner, stopping: Flag) -> None:

@@ -1,0 +1,23 @@
+"""A schedule that adds no jobs says so, also in a program that has not set up logging."""
+
+import logging
+
+import pytest
+
+from tests.support.patience import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow
+
+
+def test_it_warns_once_and_goes_on_when_the_cause_is_gone(etcd, caplog):
+    queue = etcd.queue("jobs")
+    with queue.schedule("tick", "now", every=1):
+        etcd.put("jobs/schedules/tick", "not a cursor")
+        wait_until(lambda: "adds no jobs" in caplog.text)
+
+        etcd.delete_prefix("jobs/")
+        with queue.take(timeout=PATIENCE_SECONDS) as job:
+            assert job.due is not None
+
+    assert [each.name for each in caplog.records if "adds no jobs" in each.message] == ["etcdkit.schedule"]
+    assert not logging.getLogger("etcdkit.schedule").handlers
