@@ -33,8 +33,8 @@ KEY = {"key": "YQ=="}
 # Enough for each request to be valid: some are validated before their user is checked.
 FIELDS = {
     **KEY,
-    "name": "root",
-    "role": "root",
+    "name": "YWJj",  # UTF-8 as text, and also as base64
+    "role": "YWJj",
     "password": "root",
     "lease": "7",
     "leader": {**KEY, "name": "root", "lease": "7"},
