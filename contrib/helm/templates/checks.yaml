@@ -18,11 +18,6 @@
   {{- fail "flags.client-cert-auth needs tlsSecret and flags.trusted-ca-file, such as /secrets/tls/ca.crt" }}
 {{- end }}
 
-{{- $hasLogin := or .Values.passwordSecret $needsCertificate }}
-{{- if not (or (and .Values.tlsSecret $hasLogin) .Values.networkPolicy.enabled .Values.open) }}
-  {{- fail "any pod could read and write all keys. Set both tlsSecret and passwordSecret, or networkPolicy.enabled=true, or accept that with open=true; see \"Access\" in docs/deploy/helm.md" }}
-{{- end }}
-
 {{- if hasKey (.Values.podLabels | default dict) "app" }}
   {{- fail "podLabels.app conflicts with the label by which the chart selects its pods" }}
 {{- end }}
@@ -84,4 +79,10 @@
   {{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .) }}
     {{- fail (printf "the claim %s belongs to a dropped member. Delete it only if its cluster was restored or given up; otherwise see \"Old claims\" in docs/deploy/helm.md" .metadata.name) }}
   {{- end }}
+{{- end }}
+
+{{- /* Last, because the advice above may bring a network policy. */}}
+{{- $hasLogin := or .Values.passwordSecret $needsCertificate }}
+{{- if not (or (and .Values.tlsSecret $hasLogin) .Values.networkPolicy.enabled .Values.open) }}
+  {{- fail "any pod could read and write all keys. Set both tlsSecret and passwordSecret, or networkPolicy.enabled=true, or accept that with open=true; see \"Access\" in docs/deploy/helm.md" }}
 {{- end }}
