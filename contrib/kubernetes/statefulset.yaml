@@ -27,6 +27,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       serviceAccountName: etcd-state  # it may only write the ConfigMap of that name
+      automountServiceAccountToken: true  # a take-over keeps each field that is not set here
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

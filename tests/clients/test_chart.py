@@ -374,6 +374,7 @@ def test_only_the_members_may_record_the_start_and_only_in_their_config_map(ever
     (rule,) = everything[f"Role/{binding['roleRef']['name']}"]["rules"]
 
     assert binding["subjects"] == [{"kind": "ServiceAccount", "name": pod["serviceAccountName"]}]
+    assert pod["automountServiceAccountToken"] is True
     assert (rule["verbs"], rule["resourceNames"]) == (["patch"], [source["configMapKeyRef"]["name"]])
     assert "data" not in everything[f"ConfigMap/{rule['resourceNames'][0]}"], "an upgrade would overwrite the record"
     assert pod_of(everything["Deployment/cart-etcd-backup"])["automountServiceAccountToken"] is False

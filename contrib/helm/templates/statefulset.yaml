@@ -23,6 +23,7 @@ spec:
       {{- include "etcdkit.pod" . | nindent 6 }}
       {{- if $recordsStart }}
       serviceAccountName: {{ $name }}-state  # it may only write the ConfigMap of that name
+      automountServiceAccountToken: true  # a take-over keeps each field that is not set here
       {{- else }}
       automountServiceAccountToken: false
       {{- end }}
