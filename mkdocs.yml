@@ -111,6 +111,7 @@ nav:
       - reference/flags.md
       - reference/metrics.md
       - reference/cli.md
+      - reference/commands.md
       - reference/data-directory.md
       - reference/connection-limits.md
       - reference/dashboard-api.md

@@ -2,6 +2,7 @@
 
     every file that a page links to            a page of its own: Markdown as it is, code as code
     the public names of the Python packages    reference/python.md, from their docstrings
+    the `--help` of all commands               reference/commands.md; a link to tools/help_page.py leads there
 
 So all links are relative paths in the repository, which work there as well as on the site.
 """
@@ -12,6 +13,8 @@ import ast
 import posixpath
 import re
 import runpy
+import subprocess
+import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -27,6 +30,8 @@ LANGUAGES: Final = {".py": "python", ".sh": "bash", ".yml": "yaml", ".json": "js
 # mkdocs copies them from docs/ by itself.
 IMAGES: Final = (".png", ".svg")
 REFERENCE: Final = "reference/python.md"
+HELP_TOOL: Final = "tools/help_page.py"
+HELP_PAGE: Final = "reference/commands.md"
 # mkdocs loads this file by its path, so it cannot import from its package.
 PUBLIC: Final = runpy.run_path(str(REPOSITORY / "tools" / "public_api.py"))["read_public"]()
 WHAT_IS_PUBLIC: Final = "These names are [public](../develop/stability.md).\n"
@@ -85,6 +90,8 @@ def resolve(path: str, target: str) -> str:
 
 def uri_of(path: str) -> str:
     """Return where the site has a file or folder of the repository."""
+    if path == HELP_TOOL:
+        return HELP_PAGE
     if (REPOSITORY / path).is_dir():
         path += "/index.md"
     elif not path.endswith((".md", *IMAGES)):
@@ -95,6 +102,8 @@ def uri_of(path: str) -> str:
 def content_of(path: str) -> str:
     """Return the text of a page that is made from a file or folder of the repository."""
     place = REPOSITORY / path
+    if path == HELP_TOOL:
+        return subprocess.run([sys.executable, place], stdout=subprocess.PIPE, text=True, check=True).stdout
     if place.is_dir():
         pages = [(each.name, each.read_text().partition("\n")[0].lstrip("# ")) for each in sorted(place.glob("*.md"))]
         return f"# {place.name.capitalize()}\n\n" + "".join(f"- [{title}]({name})\n" for name, title in pages)

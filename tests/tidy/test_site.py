@@ -10,7 +10,7 @@ import pytest
 from tests.support.manual.page_blocks import ELSEWHERE, NOT_RUN, RUN, SHOWN, read_blocks
 from tests.tidy.survey import tracked_files
 from tools.compiled import REPOSITORY
-from tools.site_pages import LINK, public_names, reference_text, resolve, uri_of
+from tools.site_pages import LINK, content_of, public_names, reference_text, resolve, uri_of
 
 
 def test_every_link_leads_to_a_file() -> None:
@@ -56,6 +56,7 @@ def test_every_block_is_run_by_a_test_or_has_a_reason() -> None:
         ("README.md", "docs/reference/flags.md", "docs/reference/flags.md", "reference/flags.md"),
         ("docs/deploy/tls.md", "../../README.md", "README.md", "repository/README.md"),
         ("docs/internals/design.md", "../../setup.py", "setup.py", "repository/setup.py.md"),
+        ("docs/reference/cli.md", "../../tools/help_page.py", "tools/help_page.py", "reference/commands.md"),
         ("README.md", "examples/", "examples", "repository/examples/index.md"),
         ("README.md", "docs/dashboard/key.png", "docs/dashboard/key.png", "dashboard/key.png"),
     ],
@@ -82,3 +83,11 @@ def test_the_reference_begins_with_the_client_and_has_one_table_of_errors() -> N
     assert places == sorted(places) and places[-1] < text.index("::: etcdkit.client.aio.client.AsyncClient\n")
     assert "| `LeaseNotFound` | etcdserver: requested lease not found |" in text
     assert "errors.LeaseNotFound" not in text
+
+
+def test_the_page_of_commands_has_their_rules_and_the_global_flags_once():
+    text = content_of("tools/help_page.py")
+
+    assert "\n#### etcdctl lease keep-alive\n" in text and "\n#### etcdutl snapshot restore\n" in text
+    assert "ETCD_LOCK_REV" in text and "$ source <(etcdutl completion bash)" in text
+    assert text.count("--keepalive-timeout=") == text.count("--timeout duration") == 1

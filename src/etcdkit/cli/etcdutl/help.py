@@ -21,11 +21,17 @@ def run(session: CommandSession) -> None:
         shown = " ".join(f"`{word}`" for word in session.words)
         session.print_error(f"Unknown help topic [{shown}]\n{usage_text([ROOT])}")
         return
-    print(usage_text(path), end="")
+    print(help_text(path), end="")
+
+
+def help_text(path: list[Command]) -> str:
+    """Return the help page of the last command of `path`: its rules, and then its usage."""
+    details = path[-1].details
+    return f"{details}\n\n{usage_text(path)}" if details else usage_text(path)
 
 
 def usage_text(path: list[Command]) -> str:
-    """Return the help page of the last command of `path`."""
+    """Return the arguments and flags of the last command of `path`, which also follow an error."""
     command = path[-1]
     name = " ".join(part.name for part in path)
     lines = ["Usage:"]

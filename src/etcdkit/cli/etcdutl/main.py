@@ -48,7 +48,7 @@ def run(words: list[str]) -> int:
     try:
         flags = FlagSet(flags_of(found.path)).parse(found.words)
         if flags.boolean("help") or not command.module:
-            print(_usage(found.path), end="")
+            print(_help(found.path), end="")
             return OK
         _check_count(command, flags)
         _check_required(command, flags)
@@ -69,6 +69,12 @@ def _check_required(command: Command, flags: ParsedFlags) -> None:
     missing = [name for name in sorted(command.required) if not flags.is_given(name)]
     if missing:
         raise FlagError("required flag(s) " + ", ".join(f'"{name}"' for name in missing) + " not set")
+
+
+def _help(path: list[Command]) -> str:
+    from etcdkit.cli.etcdutl.help import help_text
+
+    return help_text(path)
 
 
 def _usage(path: list[Command]) -> str:

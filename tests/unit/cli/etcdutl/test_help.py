@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag
 from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdutl.help import usage_text
+from etcdkit.cli.etcdutl.main import run
+from etcdkit.cli.etcdutl.table import ROOT
 
 LEAF = Command(
     "leaf",
@@ -34,3 +39,16 @@ def test_a_command_shows_its_flags_aligned_with_their_defaults() -> None:
 def test_a_group_shows_its_commands() -> None:
     text = usage_text([GROUP])
     assert "  leaf        does it\n" in text
+
+
+def test_a_command_s_rules_are_in_its_help_and_do_not_follow_an_error(capfd):
+    rules = ROOT.find_child("completion").details
+
+    for words in (["completion", "--help"], ["help", "completion"]):
+        run(words)
+        assert capfd.readouterr().out.startswith(f"{rules}\n\nUsage:\n")
+
+    with pytest.raises(Exit):
+        run(["completion", "--bogus"])
+    errors = capfd.readouterr().err
+    assert "Usage:" in errors and rules not in errors
