@@ -18,7 +18,7 @@ from etcdkit.client.rpc.dialing import DIAL_SECONDS
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.rotation import Setbacks
 from etcdkit.client.space import Space, Text, to_bytes
-from etcdkit.client.variables import has_default_endpoint, read_variables
+from etcdkit.client.variables import INHERITED_VARIABLE, has_default_endpoint, read_variables
 from etcdkit.transport.grpc.keepalive import Keepalive
 
 if TYPE_CHECKING:
@@ -102,6 +102,7 @@ def make_options(
 ) -> Options:
     """Return the settings. The context fills what was not given; without one and without endpoints, the variables."""
     _check_ssl_context(ssl_context, has_files=bool(ca or cert or key or key_password))
+    _check_inherited(context, endpoints, discovery_srv, discovery_srv_name, environment)
     given = {"endpoints": endpoints is not None, "discovery-srv": discovery_srv, "user": user, "password": password}
     settings = _read_settings(context, {**given, "cacert": ca, "cert": cert}, environment)
     endpoints = settings.get("endpoints", endpoints)
@@ -139,6 +140,23 @@ def make_options(
         server_name=server_name,
         follows_environment=_follows_environment({**given, "context": context}, endpoints, environment),
     )
+
+
+def _check_inherited(
+    context: str | None, endpoints: str | Sequence[str] | None, domain: str, name: str, environment: Mapping[str, str]
+) -> None:
+    """Raise ValueError if a context that a parent etcdctl has passed on would give its credentials to other servers.
+
+    An etcdctl ignores that context. Here the caller may have named it on purpose, and would lose its TLS settings.
+    """
+    if not context or context != environment.get(INHERITED_VARIABLE):
+        return
+    from etcdkit.client.contexts import names_servers
+
+    dns = {flag: text for flag, text in (("discovery-srv", domain), ("discovery-srv-name", name)) if text}
+    if not names_servers(context, () if endpoints is None else _list_endpoints(endpoints), dns, environment):
+        text = f"context {context!r} is inherited from etcdctl, and does not name these servers"
+        raise ValueError(f"{text}: leave context= out, or list them in the context")
 
 
 def _choose_service(domain: str, name: str, settings: Mapping[str, str]) -> tuple[str, str]:

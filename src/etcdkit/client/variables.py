@@ -8,6 +8,8 @@ from typing import Final
 from etcdkit.client.rpc.endpoint import Endpoint
 
 API_2_SERVER_VARIABLES: Final = ("ETCDCTL_ENDPOINT", "ETCDCTL_PEERS")
+# Has the same name as ETCDCTL_CONTEXT if a parent etcdctl has set that one.
+INHERITED_VARIABLE: Final = "ETCDKIT_INHERITED_CONTEXT"
 _DEFAULT_ADDRESSES: Final = ("127.0.0.1:2379", "localhost:2379")
 _FLAGS: Final = (
     "endpoints",

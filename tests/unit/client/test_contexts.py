@@ -225,6 +225,20 @@ def test_a_context_from_the_variable_is_refused_beside_other_endpoints(write, mo
         Client(context="prod")
 
 
+@pytest.mark.parametrize("servers", [{"endpoints": "b:2,c:3"}, {"discovery_srv": "x.test"}])
+def test_an_inherited_context_gives_its_password_only_to_its_servers(write, monkeypatch, servers):
+    write(f'{PROD}user = "app:{SECRET}"')
+    monkeypatch.setattr(discovery, "find_urls", lambda *_, **__: ["c:3"])
+    monkeypatch.setenv("ETCDCTL_CONTEXT", "prod")
+    assert Client(**servers, context="prod").options.password == SECRET.encode()  # the user has exported it
+
+    monkeypatch.setenv("ETCDKIT_INHERITED_CONTEXT", "prod")
+    with pytest.raises(ValueError, match="context 'prod' is inherited from etcdctl, and does not name these servers"):
+        Client(**servers, context="prod")
+    for endpoints in (None, "http://b:2"):
+        assert Client(endpoints, context="prod").options.password == SECRET.encode()
+
+
 def test_arguments_override_the_context(write):
     write(f'{PROD}user = "app:secret"\ncommand-timeout = "1m"\ninsecure-transport = false')
     own = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -25,7 +25,7 @@ from etcdkit.cli.common.flags import INT, ParsedFlags
 from etcdkit.cli.common.session import CommandSession
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
 from etcdkit.client.rpc.endpoint import Endpoint
-from etcdkit.client.variables import check_default_is_meant
+from etcdkit.client.variables import INHERITED_VARIABLE, check_default_is_meant
 
 if TYPE_CHECKING:
     import ssl
@@ -38,8 +38,6 @@ if TYPE_CHECKING:
 
 VARIABLE_PREFIX: Final = "ETCDCTL_"
 CONTEXT_VARIABLE: Final = "ETCDCTL_CONTEXT"
-# Has the same name as CONTEXT_VARIABLE if a parent etcdctl has set that one.
-INHERITED_VARIABLE: Final = "ETCDKIT_INHERITED_CONTEXT"
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
 # As in etcd's client: larger requests are refused without being sent.
