@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import threading
 
 import pytest
 
@@ -111,6 +112,31 @@ async def test_close_ends_a_campaign(client, etcd):
         await done(client.close())
         with pytest.raises(Closed):
             await running
+
+
+@in_loop
+async def test_close_ends_the_work_and_resigns(client, etcd, caplog):
+    leads = threading.Event()
+
+    def work(leadership):
+        leads.set()
+        assert leadership.lost.wait(PATIENCE_SECONDS)
+
+    async def async_work(leadership):
+        leads.set()
+        assert await leadership.lost.wait(PATIENCE_SECONDS)
+
+    async def run():
+        chosen = async_work if isinstance(client, AsyncClient) else work
+        return await done(client.election("leader").run("a", chosen, ttl=600))
+
+    running = beside(client, run())
+    assert await asyncio.to_thread(leads.wait, PATIENCE_SECONDS)
+    await done(client.close())
+
+    with pytest.raises(Closed):
+        await running
+    assert etcd.count("leader/") == 0 and "campaigning again" not in caplog.text
 
 
 @pytest.mark.parametrize("half", HALVES)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from google.protobuf.message import Message
 
@@ -60,20 +61,23 @@ class AsyncScope:
 
     async def wait_for(self, flag: AsyncFlag, seconds: float | None) -> bool:
         """As `flag.wait_for`, but a `close` sets the flag, and then this raises Closed."""
-
-        def wake_if_closed() -> None:
-            if self.is_closed_anywhere:
-                flag.set()
-
         try:
-            self._lifecycle.wakers[flag] = wake_if_closed
-            wake_if_closed()
+            self.set_at_close(flag)
             is_set = await flag.wait_for(seconds)
         finally:
             self._lifecycle.wakers.pop(flag, None)
         if self.is_closed_anywhere:
             raise Closed
         return is_set
+
+    def set_at_close(self, flag: AsyncFlag) -> None:
+        """Let a `close` set the flag, until the caller pops it from the lifecycle's `wakers`."""
+        self._lifecycle.wakers[flag] = partial(self._set_if_closed, flag)
+        self._set_if_closed(flag)
+
+    def _set_if_closed(self, flag: AsyncFlag) -> None:
+        if self.is_closed_anywhere:
+            flag.set()
 
     async def _send(self, request: Callable[[], AsyncOutcome[Value]]) -> Value:
         try:

@@ -115,8 +115,9 @@ class Election:
         so there `work` must check `lost`. Either can be too late: only writes with `when=leadership.is_held` are safe.
 
         It is also a loss if `work` raises LeaseLost, or returns after the leadership was lost. Any other exception of
-        `work` is passed on. A campaign waits and warns while the cluster cannot be reached, and raises Closed after
-        `close`.
+        `work` is passed on. A campaign waits and warns while the cluster cannot be reached.
+
+        The client's `close` sets `lost`, too. When `work` has ended, the leader resigns, and this raises Closed.
         """
         if not callable(work):
             raise TypeError(f"work must be a function that takes the leadership, not {type(work).__name__}")
@@ -124,13 +125,17 @@ class Election:
             raise TypeError("Client cannot run a coroutine function: give run() a plain function")
         scope = Scope(self._client)
         while True:
+            leadership = _PatientLeadership(self._client, self._name, ttl, None, value)
             try:
-                leadership = _PatientLeadership(self._client, self._name, ttl, None, value)
                 with leadership, cancel_when(leadership.lost):
+                    scope.set_at_close(leadership.lost)
                     outcome = work(leadership)
                     return resolve(outcome)
             except* LeaseLost:  # also from a task group of the work
-                logger().warning("the leadership of %r is lost: campaigning again", self._name)
+                if not scope.is_closed_anywhere:
+                    logger().warning("the leadership of %r is lost: campaigning again", self._name)
+            finally:
+                scope._lifecycle.wakers.pop(leadership.lost, None)
             _pause(scope)
 
     def leader(self) -> KeyValue | None:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from google.protobuf.message import Message
 
@@ -61,20 +62,23 @@ class Scope:
 
     def wait_for(self, flag: Flag, seconds: float | None) -> bool:
         """As `flag.wait_for`, but a `close` sets the flag, and then this raises Closed."""
-
-        def wake_if_closed() -> None:
-            if self.is_closed_anywhere:
-                flag.set()
-
         try:
-            self._lifecycle.wakers[flag] = wake_if_closed
-            wake_if_closed()
+            self.set_at_close(flag)
             is_set = flag.wait_for(seconds)
         finally:
             self._lifecycle.wakers.pop(flag, None)
         if self.is_closed_anywhere:
             raise Closed
         return is_set
+
+    def set_at_close(self, flag: Flag) -> None:
+        """Let a `close` set the flag, until the caller pops it from the lifecycle's `wakers`."""
+        self._lifecycle.wakers[flag] = partial(self._set_if_closed, flag)
+        self._set_if_closed(flag)
+
+    def _set_if_closed(self, flag: Flag) -> None:
+        if self.is_closed_anywhere:
+            flag.set()
 
     def _send(self, request: Callable[[], Outcome[Value]]) -> Value:
         try:
