@@ -127,7 +127,9 @@ def send_some(sock: socket.socket, outcome: Outcome, waiting: bytes) -> bytes:
     except BlockingIOError:
         return waiting
     except OSError:
-        outcome.closed = True
+        # The server has closed the connection. What it sent before, such as its GOAWAY, is still to be read.
+        while not outcome.closed:
+            pump(sock, outcome, readable=True)
         return b""
 
 
