@@ -149,8 +149,8 @@ campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest -rfEs \
 	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py $(ARGS)
 
-client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), also behind HAProxy and nginx
-	ETCDKIT_MUST_HAVE="$$(tools/clients.sh proxies)" ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} \
+client-campaign: dev  ## the Python client while members fail ROUNDS times (default 6), also behind HAProxy and nginx: 40 minutes
+	ETCDKIT_MUST_HAVE="$$(tools/clients.sh proxies)" ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-6} \
 	.venv/bin/python -m pytest tests/e2e/client/test_client_campaign.py tests/e2e/client/test_service_campaign.py $(ARGS)
 
 backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)

@@ -14,7 +14,7 @@ nginx; those that know only one member, and those that check the results, always
     waiters        go on within GO_ON_SECONDS of each fault, while it lasts; after a restore, plain watches raise
     cost           a job needs no login, and few log entries, with 1 and with 40 workers
 
-`make client-campaign ROUNDS=50` troubles them more often, with more versions of Go's etcd.
+`make client-campaign` troubles them more often, with more versions of Go's etcd.
 """
 
 from __future__ import annotations
@@ -340,9 +340,9 @@ def restore(cluster, program, snapshot):
     cluster.start()
 
 
-def choose_member(cluster, client, rng, *, spares_leader):
+def choose_member(cluster, client, rng, *, hits_leader):
     leader = find_leader(cluster, client)
-    if not spares_leader and rng.random() < 0.5:
+    if hits_leader:
         return leader
     return rng.choice([member for member in cluster.members if member is not leader])
 
@@ -438,11 +438,13 @@ def test_promises_hold_while_members_fail(setting, http2, tmp_path):
         start_workers(clients, cluster, shared, front)
         try:
             for round_number in range(ROUNDS):
-                kind = (KILL, PAUSE, CUT)[round_number % 3]
+                # Six rounds give each kind of fault to the leader, and to a follower.
+                kind, hits_leader = (KILL, PAUSE, CUT)[round_number % 3], round_number % 2 == 0
                 # A leader of Go's etcd that wakes from a pause may revoke leases that its successor has just renewed.
-                spares_leader = kind == PAUSE and program != "ours"
+                if kind == PAUSE and program != "ours":
+                    hits_leader = False
                 with expecting_old_panic(cluster, program):
-                    trouble(cluster, choose_member(cluster, judge, rng, spares_leader=spares_leader), kind, waiters)
+                    trouble(cluster, choose_member(cluster, judge, rng, hits_leader=hits_leader), kind, waiters)
                     clients.wait_progress()
         finally:
             clients.stop()
