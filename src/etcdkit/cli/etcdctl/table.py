@@ -108,7 +108,31 @@ ELECT_DETAILS: Final = """Waits until it is elected, prints its key and its prop
 
 DASHBOARD_DETAILS: Final = """Prints the address of a page on 127.0.0.1, and serves it until interrupted. The page uses
 the endpoints, the certificates and the user of this command, for any etcd from 3.4 on. The address
-contains a secret: whoever knows it may do what the user may do."""
+contains a secret: whoever knows it may do what the user may do.
+
+Unlike a member's own dashboard, it finds a split brain among its endpoints: each refresh commits one
+request at each. If they stop answering, it goes on with another voter. With --cert, the views of a
+restricted user need the package cryptography."""
+
+TOP_DETAILS: Final = """Above 100 requests per second, the member samples, and the heading says "about". Requests and
+responses of 32 KiB or more are counted exactly. -w json prints totals and `seconds` instead of rates.
+
+A transaction counts for its first key, and a watch response for the key of its first event. Each new
+watch and each lease renewal is a request. "(other)" sums up small rows and requests without a key.
+
+Users other than root see only their own clients, and prefixes that they can read in full. v2 prefixes
+begin with /v2/keys, and are hidden while v2's authentication is on."""
+
+DOWNGRADE_DETAILS: Final = """All members must run, and none can join meanwhile. To go from 3.6 to 3.5:
+  1. Take a backup, and run `etcdctl downgrade enable 3.5`.
+  2. Wait until each member logs "The server is ready to downgrade".
+  3. Restart one member at a time with --behave-as=auto or 3.5.
+  4. Wait until the leader logs "the cluster has been downgraded".
+After `downgrade cancel`, the cluster version rises again once all members run the higher one.
+
+A restore keeps the snapshot's version. To change it, give --behave-as to all members at their first
+start. With v2 data, they start only as 3.5, or with --v2-deprecation=write-only-skip-check, which
+drops it. `etcdutl migrate` changes storageVersion for upstream, but does not downgrade the cluster."""
 
 CONTEXT_DETAILS: Final = """Every command takes --context=NAME, or ETCDCTL_CONTEXT. Its settings then come from the
 table [NAME] in $XDG_CONFIG_HOME/etcdkit/contexts.toml (default: ~/.config). The keys are the global flags:
@@ -249,6 +273,7 @@ DOWNGRADE: Final = Command(
     "downgrade",
     "<TARGET_VERSION>",
     "Downgrade the cluster by one minor version",
+    details=DOWNGRADE_DETAILS,
     children=(
         Command(
             "validate",
@@ -364,6 +389,7 @@ ROOT: Final = Command(
             "top",
             "[options]",
             "Shows the busiest clients and prefixes of the last minute",
+            details=TOP_DETAILS,
             flags=(
                 CLUSTER_FLAG,
                 CommandFlag("depth", INT, "2", "key segments per prefix, at most 4"),

@@ -69,12 +69,44 @@ CHECK: Final = Command(
     ),
 )
 
+DOCTOR_DETAILS: Final = """It asks all members, and changes nothing. The exit code is 0 if each check ran and passed,
+1 with warnings, and 2 if a finding is critical or the cluster cannot be examined. Use -w json in
+scripts. For a single member on loopback, `production_only` names the warnings that can wait.
+
+Pass each member's own address in --endpoints, or a split brain stays hidden. One must be a voter.
+A check reports if:
+  quorum          no further member may fail, or the majority cannot be reached
+  commits         a voter has a leader, but cannot commit
+  agreement       the endpoints are separate clusters, or disagree on leader, term, members or voters
+  members         a member does not answer, has no leader, or has never started
+  learners        a learner has caught up, but is not promoted, unless it is named standby
+  standby         the standby does not follow, is no member, or is one of an even number of voters
+  lag             a member has more than 1,000 committed entries left to apply
+  hashes          voters differ in keys, auth revision, or the names of users and roles
+  alarms          NOSPACE or CORRUPT is raised
+  quota           a store uses over 80 % of its quota, or calls wait for the memory budget
+  space           half of a store is unused, and that exceeds 100 MB or a tenth of the quota
+  disk            a defragmentation or snapshot has no room, or a self-repair is recent or unconfirmed
+  history         there are over 10,000 old revisions, and nothing compacts them
+  syncs           over 1 % of the syncs took more than 64 ms
+  leader-changes  the leader changed more than three times in the last hour, planned transfers included
+  clocks          two clocks differ by more than a second; less than five may go unnoticed
+  versions        minor versions differ, a member runs on h2, or its installed files were replaced
+  certificates    a served certificate, your own, or a member's file expires within 30 days
+  authentication  a client port, a peer port or the v2 API serves keys without credentials
+  not-checked     a check could not run; many need /metrics on the client port
+
+hashes waits while each voter reads its whole store, unless you set --command-timeout. It compares
+no passwords or permissions. disk does not count the next WAL file of 64 MB, and has no data of
+upstream members, or of one that is still starting. Of upstream members, history sees auto-compaction
+only if a flag sets it, and after their first hour, leader-changes sees only changes during the check.
+Members may log the connections of certificates and authentication as rejected."""
+
 DOCTOR: Final = Command(
     "doctor",
     "[options]",
     "Diagnoses a cluster, and suggests commands to fix its problems",
-    details="""It asks all members, and changes nothing. The exit code is 0 if each check ran and passed,
-1 with warnings, and 2 if a finding is critical or the cluster cannot be examined.""",
+    details=DOCTOR_DETAILS,
     flags=(CommandFlag("skip", STRINGS, "", "checks to skip, such as authentication,quorum"),),
     module="doctor",
     is_addition=True,

@@ -18,8 +18,17 @@ DEFRAG_FLAGS: Final = (
     CommandFlag("disarm", BOOL, "false", "with --rolling: disarm NOSPACE alarms afterwards"),
 )
 
-DEFRAG_DETAILS: Final = """An upstream member blocks while it defragments. With --rolling the next one begins only when
-all members are healthy again; the first failure ends the command."""
+DEFRAG_DETAILS: Final = """An upstream member blocks while it defragments. A member goes on after a timeout, and each
+request makes its own copy, so do not repeat a command that has not ended. After "the copy did not
+catch up with the writes", repeat it under less load.
+
+Before each step of --rolling, all voters must answer, and have a leader and no CORRUPT alarm. It
+waits up to a minute for that; the first failure ends the command. If members advertise only a shared
+URL, pass each member's own address in --endpoints. Learners are skipped: stop each, and run
+`etcdutl defrag`.
+
+--min-free is ignored during a NOSPACE alarm. Before it skips an etcdkit member, it waits while a
+compaction advances. That needs /metrics on the client port."""
 
 DEFRAG: Final = Command(
     "defrag",
@@ -46,9 +55,35 @@ ALLOW_MISSING_V2: Final = CommandFlag(
     "allow-missing-v2", BOOL, "false", "succeed although the cluster has v2 keys that this backup cannot have"
 )
 
-SAVE_DETAILS: Final = """With --every, --keep or --incremental the argument is a directory. Each archive is read
-back and checked before it gets its name, and old ones are removed only after that. If the cluster was restored or
-emptied, its old archives are not removed early, and the last of them never."""
+SAVE_DETAILS: Final = """With --every, --keep or --incremental the argument is a directory, and all endpoints are tried.
+Each archive is read back and checked before it gets its name, and old ones are removed only after
+that. A corrupt download stays as etcd-full.damaged. During a CORRUPT alarm, full archives fail and
+none is removed; incremental ones go on, from members that the alarm does not name.
+
+--every saves whenever the newest archive is that old. Each attempt reads certificates, addresses and
+the directory anew; a password is asked for once. If the archives are gone, it warns of a lost mount.
+
+If the cluster was restored or emptied, a new timeline begins. The last full archive of the old one
+stays, with its incremental ones. Its others stay until there are --keep newer full archives, and
+--keep periods have passed. The period is --every, or --full-every with --incremental or a timer.
+If a compaction has left no archived key to compare, the earlier archives stay as long. A new timeline
+then begins, unless all those keys had leases. Of several such timelines in a row, only the first
+keeps its last archives.
+
+--incremental reads all keys at each connection, and keeps their names in memory. Under a member's
+--client-limit-bytes, each read can wait ten minutes, even after SIGTERM. After a gap, a full archive
+follows once the last one is --every old. Without --every, only the time of each run is recorded. On
+SIGTERM it saves the pending revisions. It exits with 1 if no member answers then, or if the next
+archive must be full.
+
+--after-save runs without a shell, and must not change the file. If it fails, the exit code is 1, and
+NAME.db.pending marks the archive for a retry, newest first. Delete the mark to give up.
+
+File names never go back in time. After a backup with a clock that was ahead, later archives get
+names just after its name, with a warning. To get true names at once, move the directory aside.
+
+With --metrics-file, each series has the label `directory`, quoted as in a URL. A new directory for
+that file gets mode 0755. Archives have mode 0600."""
 
 SNAPSHOT: Final = Command(
     "snapshot",

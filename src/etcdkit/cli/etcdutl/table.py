@@ -11,6 +11,7 @@ from etcdkit.cli.common.completion_command import completion_command
 from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, CommandFlag, FlagSet
 from etcdkit.cli.common.tree import Command
 from etcdkit.cli.common.usage_flags import USAGE_FLAGS
+from etcdkit.cli.etcdutl.details import GET_DETAILS, LS_DETAILS, RESTORE_DETAILS, SAVE_DETAILS, VERIFY_DETAILS
 from etcdkit.cli.etcdutl.restore_flags import ACCEPT_LOSS, APPLY_UNCERTAIN, RESTORE_FLAGS, SKIP_HASH_CHECK
 
 GLOBAL_FLAGS: Final = (
@@ -34,6 +35,7 @@ ARCHIVE_COMMANDS: Final = (
         "verify",
         "<filename>...",
         "Verifies a snapshot: hash, pages, revisions, leases, users, roles",
+        details=VERIFY_DETAILS,
         flags=(SKIP_HASH_CHECK,),
         module="archive",
         function="run_verify",
@@ -42,6 +44,7 @@ ARCHIVE_COMMANDS: Final = (
         "ls",
         "<filename> [prefix]",
         "Lists the keys in a snapshot, or the timelines in a directory of archives",
+        details=LS_DETAILS,
         flags=(
             REVISION_FLAG,
             CommandFlag("long", BOOL, "false", "before each key: revision, version, size of the value, lease", "l"),
@@ -53,6 +56,7 @@ ARCHIVE_COMMANDS: Final = (
         "get",
         "<filename> <key>",
         "Prints a value from a snapshot, decoding Kubernetes objects",
+        details=GET_DETAILS,
         flags=(REVISION_FLAG, CommandFlag("raw", BOOL, "false", "print the value as it is stored")),
         module="archive",
         function="run_get",
@@ -61,6 +65,7 @@ ARCHIVE_COMMANDS: Final = (
         "diff",
         "<old filename> <new filename> [prefix]",
         "Lists the keys that differ between two snapshots: + new, - deleted, ~ other value",
+        details="It takes only full archives. --values decodes Kubernetes objects, as `snapshot get` does.",
         flags=(CommandFlag("values", BOOL, "false", "print the differences of the values, too"),),
         module="archive",
         function="run_diff",
@@ -76,6 +81,7 @@ SNAPSHOT: Final = Command(
             "save",
             "<filename>",
             "Writes the keys of a stopped member to a file (`etcdctl snapshot save`: those of a running one)",
+            details=SAVE_DETAILS,
             flags=(ACCEPT_LOSS, APPLY_UNCERTAIN, DATA_DIR, WAL_DIR),
             module="snapshot",
             function="run_save",
@@ -84,6 +90,7 @@ SNAPSHOT: Final = Command(
             "restore",
             "<filename> --data-dir {output dir} [options]",
             "Makes a member's data directory from a snapshot, or from that of a stopped member",
+            details=RESTORE_DETAILS,
             flags=(*RESTORE_FLAGS, *POINT_FLAGS),
             module="snapshot",
             function="run_restore",

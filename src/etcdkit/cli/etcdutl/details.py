@@ -1,0 +1,60 @@
+"""The longer texts of etcdutl's help. etcdctl does not load them."""
+
+from __future__ import annotations
+
+from typing import Final
+
+RESTORE_DETAILS: Final = """\
+The source is a snapshot, a directory of archives, or the data directory of a stopped member.
+Restore all members from one source, with one release: the cluster ID depends on the data, the
+members, the token and the bump. With --bump-revision of a billion or more, a restore from a backup
+directory, or from a file in it, must land half a billion above its highest revision.
+
+With only --data-dir, the members come from --initial-cluster of the first start:
+  several members     It waits until all run with the same data, list and token. kubeadm gives each
+                      host another list: make them equal, or restore one host and add the others.
+  only this member    It serves alone. It refuses if a former peer runs that was restored in this
+                      way, too, but cannot see one that is off.
+  any, with --force-new-cluster   It serves alone.
+
+From a directory of archives:
+  Revisions have no times, so the running archiver records the current one at least every 10 s. --at
+  takes the last record before your time, and warns of the revisions up to the next. It fails in a
+  longer gap, and if a wrong clock may have named an archive: use --revision then. A clock error
+  that is shorter than the time between two backups, or a past one in a copy without file times,
+  can go unnoticed. With only full archives, --at warns, and takes the last one before the time.
+  --history alone restores the end of that timeline.
+  A lease that ended before the archiver read its TTL gets the longest TTL recorded for its ID, or
+  60 s. Incremental archives omit leases without keys if there are more than 1,000.
+
+From a data directory, what survives depends on the damage:
+  the WAL     The store, and later entries up to the first gap. The last second of writes can be
+              missing, more on slow disks, and v2 writes since the last Raft snapshot.
+  the store   Everything, if the WAL reaches back to the first start or to an older store.
+              Otherwise the records that checksums or the WAL prove. The report lists the others;
+              if such a key is written again, its version and create_revision can be wrong.
+  both        Readable pages, and entries whose result is certain.
+
+Requests after a gap are not applied, because the WAL also has rejected ones. --apply-uncertain may
+execute a denied deletion or a failed comparison: use a second --data-dir, and compare the results.
+
+Check the keys that an UNCERTAIN line names. Zeros may be binary data. In an old, imported or
+restored store, a value may be called corrupt because a client repeated an older request in vain.
+After "access control", check `etcdctl auth status`, the users and the roles."""
+
+SAVE_DETAILS: Final = """It reads the directory as `snapshot restore` does, and prints the same report.
+If the command is killed, delete <filename>.rescue.*."""
+
+VERIFY_DETAILS: Final = """\
+It reads every page and record, because a copy of a corrupt database can have a valid hash. Of a
+directory, it checks all archives, and that each timeline is complete. A missing final archive is
+noticed only until the next save. The exit code is 1 on failure."""
+
+LS_DETAILS: Final = """\
+For a directory, --long lists the files. An incremental archive has only the keys that changed: to
+find a deleted key, search backwards to the last full one."""
+
+GET_DETAILS: Final = """\
+Secrets, ConfigMaps, Namespaces and Leases become manifests for `kubectl create -f -`, without
+managedFields. Other kinds, and objects with unknown fields, are marked NOT A MANIFEST, and show
+field numbers."""
