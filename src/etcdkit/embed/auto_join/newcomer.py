@@ -144,7 +144,7 @@ class Newcomer:
         if views := _with_data(survey):
             ids = sorted({format_id(view.cluster_id) for view in views})
             if len(ids) > 1:
-                raise MustWait(f"the listed members belong to different clusters: {', '.join(ids)}")
+                raise MustWait(f"the listed members belong to different clusters: {', '.join(ids)}; correct the URLs")
             founders = self._find_founders(views)
             return self._found(founders, views[0].cluster_id) if founders else await self._join(survey)
         if self._collect_tickets(survey) != tickets:
@@ -169,7 +169,10 @@ class Newcomer:
             elif isinstance(reply, HasData) or reply.ticket != self._ticket:
                 raise MustWait(f"another process answers at this member's peer URL {url}; stop one of the two")
         if len(failures) == len(self._urls):
-            raise MustWait(f"this member cannot reach itself at its peer URL {'; '.join(failures)}")
+            raise MustWait(
+                f"this member cannot reach itself at its peer URL {'; '.join(failures)}; "
+                "make that URL reachable from its own machine"
+            )
 
     # -- founding
 
@@ -190,7 +193,7 @@ class Newcomer:
             else:
                 tickets.append(reply.ticket)
         if silent:
-            raise MustWait(f"no answer from {', '.join(silent)}, which may have the cluster's data")
+            raise MustWait(f"no answer from {', '.join(silent)}, which may have the cluster's data; start all members")
         if not self._plan:
             raise MustWait("no cluster exists yet; this member is not listed, or its state is 'existing'")
         return tuple(tickets)
@@ -229,7 +232,10 @@ class Newcomer:
         old = self._find_old_self(cluster.members)
         learners = [member for member in cluster.members if member.is_learner and member != old]
         if len(learners) >= self._settings.max_learners and not (old and old.is_learner):
-            raise MustWait(f"another change is under way: {', '.join(map(_show, learners))} is still a learner")
+            raise MustWait(
+                f"another change is under way: {', '.join(map(_show, learners))} is still a learner; "
+                "start, promote or remove it, or raise --max-learners on all members"
+            )
         if old is not None:
             await self._check_called(old)
         await self._check_version(helper)
@@ -246,7 +252,9 @@ class Newcomer:
             log_info(self._log, "auto-join: adding this member as a learner", through=url)
             member_id, members = await self._client.add_learner(url, self._urls)
         except EtcdError as error:
-            raise MustWait(f"the cluster did not change its members: {error.text}") from None
+            raise MustWait(
+                f"the cluster did not change its members: {error.text}; if a voter is down, start or remove it"
+            ) from None
         # Again: without this member, the others may have raised the cluster's version.
         version = await self._check_version(helper)
         self._check_disk()
@@ -313,7 +321,10 @@ class Newcomer:
             # Its id cannot be taken: a member votes before it publishes its name.
             failures.append("`member add` made this member a voter; if it has never run, start it without --auto-join")
         details = "; ".join(sorted(failures)) or "no member serves clients"
-        raise MustWait(f"the cluster exists, but has no quorum or refuses this member ({details})")
+        raise MustWait(
+            f"the cluster exists, but has no quorum or refuses this member ({details}); "
+            "start the missing members, or correct the user, password or certificate"
+        )
 
     def _has_own_url(self, member: Member) -> bool:
         return not set(self._urls).isdisjoint(member.peer_urls)
@@ -338,13 +349,19 @@ class Newcomer:
             if self._is_called():
                 return
             await asyncio.sleep(self._listen_seconds / LISTEN_LOOKS)
-        raise MustWait(f"no member calls this process, so {_show(old)} may still run on another machine")
+        raise MustWait(
+            f"no member calls this process, so {_show(old)} may still run on another machine; "
+            "stop it there, and check DNS and firewalls"
+        )
 
     async def _check_version(self, helper: Member) -> str:
         """Return the version with which this member joins."""
         behavior = await choose_version([helper], 0, self._settings.behave_as, self._log, self._ask)
         if behavior is None:
-            raise MustWait(f"{_show(helper)} reports no version to join, as in a downgrade; see the warning before")
+            raise MustWait(
+                f"{_show(helper)} reports no version to join, as in a downgrade; see the warning before. "
+                "Correct --behave-as, or run `etcdctl downgrade cancel`"
+            )
         return behavior.cluster_version
 
 
