@@ -17,7 +17,11 @@ from tests.support.reference import REPOSITORY
 PAGE = "docs/deploy/systemd.md"
 INSTALL_WHEEL, LINK, INSTALL_UNIT = shell_blocks(PAGE, "Install")
 UPGRADE, ROLL_BACK = shell_blocks(PAGE, "Upgrade")
-(MAKE_LINK,) = shell_blocks("docs/reference/older-releases.md", "From 0.5")
+MAKE_LINK = """systemctl stop etcd
+mv -T /opt/etcdkit /opt/etcdkit-old && ln -s /opt/etcdkit-old /opt/etcdkit
+sed -i '1s|/opt/etcdkit/|/opt/etcdkit-old/|' /opt/etcdkit-old/bin/etcd* /opt/etcdkit-old/bin/pip*
+systemctl start etcd
+"""
 (INSTALL_BACKUPS,) = shell_blocks(PAGE, "Backups")
 (RESTORE,) = shell_blocks(PAGE, "Restore")
 (CHANGE_MOUNT_POINT,) = shell_blocks(PAGE, "From an older unit")

@@ -10,14 +10,15 @@ from etcdkit.base.version import RELEASE
 from tools.compiled import REPOSITORY
 
 
-def test_the_changelog_has_this_release_and_security_and_data_fixes_first() -> None:
-    sections = [text.strip().splitlines() for text in (REPOSITORY / "CHANGELOG.md").read_text().split("\n## ")[1:]]
+def test_the_changelog_has_one_section_with_the_steps_first() -> None:
+    text = (REPOSITORY / "CHANGELOG.md").read_text()
+    (title,) = re.findall(r"^## (.*)", text, re.MULTILINE)
+    # A version that has only just been set has no recorded data yet.
+    is_released = (REPOSITORY / f"tests/released/etcdkit-{RELEASE}.tar.xz").exists()
 
-    assert RELEASE in [lines[0] for lines in sections]
-    order = ["Security fixes", "Data fixes", "Changed", "New", "Other fixes"]
-    for lines in sections:
-        headings = [line.removeprefix("### ") for line in lines if line.startswith("### ")]
-        assert headings == sorted(headings, key=order.index)
+    assert title == RELEASE or (title == "Unreleased" and is_released)
+    headings = re.findall(r"^### (.*)", text, re.MULTILINE)
+    assert headings == [each for each in ("What you must do", "New", "Mended") if each in headings]
 
 
 def test_the_workflows_name_targets_that_exist() -> None:

@@ -8,6 +8,9 @@ Rules
     key, so it may end only when this member proposes nothing more.
   * With require-leader, such a call first deletes its key, and then fails. jetcd always sends that, and may not retry:
     its key would block the queue.
+
+Before it drains, a member fails its health checks, and transfers its leadership, for at most the request timeout.
+Afterwards it syncs its files, so with a frozen disk it exits only when the disk responds.
 """
 
 from __future__ import annotations

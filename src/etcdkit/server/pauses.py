@@ -3,6 +3,23 @@
 All logic runs on one thread, so a piece of work should take a few milliseconds at most. Where work grows with the data,
 its time is measured and noted here. A long one counts in the metric, and a log line names the work. But
 if the process waited for a core during most of that time, the machine is the cause, and the work is not named.
+
+Long tasks run in slices. The goal is a pause below 20 ms at one million keys, and 50 ms at five million;
+`make bench ARGS="--only pauses"` measures it. These are known to take longer:
+
+  * A disk stall during a read of the store, or during a small write. Later syncs move to a thread.
+  * Many single values that are not in the page cache: in one transaction, or for `prev_kv` of one revision.
+  * A bulk load with large transactions, and a snapshot of five million keys.
+  * With tens of thousands of leases: listing them or their keys, and becoming the leader.
+  * Parsing a request with a million items or escapes.
+  * CPU steal in a virtual machine.
+
+Other tasks are no pause, but delay some requests:
+
+  * A large deletion or a long nested transaction delays writes, linearizable reads and lease renewals. No lease expires
+    for that, and heartbeats, serializable reads and watches go on.
+  * Encoding the watch events of a very large revision delays later events. It also delays the next compaction, large
+    deletion or long transaction, and the writes behind that.
 """
 
 from __future__ import annotations

@@ -70,8 +70,12 @@ sed -n '/^```ini/,/^```$/{/```/!p}' $PYTHONPATH/docs/reference/cli.md >etcdkit/c
 """,
     "docs/develop/v2-api.md": "other_member; stop\n",
     # The member to be removed must not lead: a proposal during an election may be lost.
-    "docs/operate/recovery.md": """
+    "docs/operate/cluster.md": """
 etcdctl --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 move-leader 3ebc01aec68d6d70 || true
+""",
+    "docs/operate/recovery.md": """
+PEER=https://10.0.0.1:2380
+printf 'ETCD_%s\\n' NAME=m1 INITIAL_CLUSTER=m1=$PEER INITIAL_CLUSTER_TOKEN=prod INITIAL_ADVERTISE_PEER_URLS=$PEER >conf
 other_member; etcdctl --endpoints $OTHER put last value; etcdctl --endpoints $OTHER snapshot save backup.db; stop
 dd if=/dev/zero of=$(ls etcd/member/wal/*.wal) bs=512 seek=4 count=1 conv=notrunc
 """,
@@ -86,7 +90,11 @@ UNTIL: Final = {
     " dashboard": "grep secret seen",
     " --every=": "etcdctl put key value; [ $(grep -c saved seen) -gt 1 ]",
 }
-INSTEAD: Final = {"--every=10m": "--every=1s", "2026-01-31T12:00Z": "$(date -u +%FT%T.%3NZ; archive_last)"}
+INSTEAD: Final = {
+    "--every=10m": "--every=1s",
+    "2026-01-31T12:00Z": "$(date -u +%FT%T.%3NZ; archive_last)",
+    "/etc/etcd/etcd.conf": "./conf",
+}
 
 
 Terminal = Callable[[Sequence[str], Path], list[str]]
@@ -122,4 +130,4 @@ def as_typed(command: str) -> str:
         if part in command:
             wait = f"until {{ {works}; }} >/dev/null 2>&1; do sleep 0.1; done; cat seen"
             return f"rm -f seen; {{ exec env {command}}} >seen 2>&1 &\n{wait}\n"  # with exec, `stop` reaches it
-    return command
+    return f"({command})\n" if "&&\n" in command else command  # the trap sees only a list's last failure

@@ -52,7 +52,31 @@ def _blur(output: str) -> str:
     return ENDS_WITH_A_DURATION.sub("took = ...", output).rstrip("\n")
 
 
-# The steps of docs/operate/recovery.md for the members of docs/operate/cluster.md, which have --auto-join.
+# The steps of docs/operate/cluster.md for the tutorial's members: a lost disk, a new member, and a removal.
+MEMBERS = r"""$ kill -9 %3; wait %3 2>/dev/null; rm -rf m3.etcd m3.log
+$ member 3
+$ until grep -qs "is a voter" m3.log; do sleep 0.2; done
+$ grep -o 'auto-join: [a-z ;]*' m3.log | grep -v waiting | uniq
+auto-join: no data; asking the members
+auto-join: removing the old id
+auto-join: adding this member as a learner
+auto-join: starting as a learner
+auto-join: caught up; asking for the promotion
+auto-join: this member is a voter
+$ CLUSTER=$CLUSTER,m4=http://127.0.0.1:42380
+$ member 4
+$ until grep -qs "is a voter" m4.log; do sleep 0.2; done
+$ ALL=127.0.0.1:22379,127.0.0.1:32379,127.0.0.1:42379
+$ etcdctl --endpoints 127.0.0.1:42379 get greeting --print-value-only
+hello, you two
+$ until etcdctl --endpoints $ALL member remove ddd67b312462fd7b >/dev/null 2>&1; do sleep 1; done
+$ wait %1
+$ etcdctl --endpoints $ALL member list | wc -l
+3
+$ grep -c "server error.*permanently removed" m1.log
+1
+"""
+# The steps of docs/operate/recovery.md for these members, which have --auto-join.
 RESTORE = r"""$ etcdctl --endpoints 127.0.0.1:22379 snapshot save backup.db 2>/dev/null
 Snapshot saved at backup.db
 $ kill -9 $(jobs -p); rm -rf m*.etcd
@@ -70,7 +94,7 @@ hello, you two
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 @pytest.mark.needs("namespaces")
 def test_the_tutorial_and_the_cluster_page_work_literally(tmp_path: Path, etcdctl: Path) -> None:
-    blocks = (*_blocks(TUTORIAL), *_blocks("docs/operate/cluster.md"), RESTORE)
+    blocks = (*_blocks(TUTORIAL), MEMBERS, RESTORE)
     dialogue = [turn for block in blocks for turn in read_dialogue(block)]
     if etcdctl != ours_binary("etcdctl"):  # upstream lacks these two
         dialogue = [turn for turn in dialogue if not {"ls", "--ttl"} & set(turn[0].split())]

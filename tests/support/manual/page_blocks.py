@@ -17,7 +17,6 @@ ELSEWHERE: Final = {
     "console docs/start/getting-started.md": "e2e/manual/test_readme.py",
     "console docs/start/tutorial.md": "e2e/manual/test_readme.py",
     "python docs/start/tutorial.md": "e2e/manual/test_readme.py",
-    "console docs/operate/cluster.md": "e2e/manual/test_readme.py",
     "console docs/deploy/authentication.md": "e2e/manual/test_operate_pages.py",
     "console docs/start/compatibility.md": "e2e/manual/test_operate_pages.py",
     "console docs/operate/monitoring.md": "e2e/manual/test_operate_pages.py",
@@ -32,7 +31,6 @@ ELSEWHERE: Final = {
     "sh docs/deploy/statefulset.md": "deploy/test_statefulset.py",
     "sh docs/deploy/systemd.md": "deploy/test_systemd.py",
     "sh docs/deploy/two-sites.md": "e2e/manual/test_two_sites.py",
-    "sh docs/reference/older-releases.md: From 0.5": "deploy/test_systemd.py",
     "sh docs/operate/backup.md: Off-site backups": "deploy/test_offsite.py",
 }
 # Blocks that no test runs as they stand, by their beginning, and why.

@@ -11,6 +11,8 @@ from tests.support.manual.page_blocks import Block
 LOG_LINE: Final = re.compile(r'^(\{"level"|\d{4}-\d\d-\d\d[T ]).*\n', re.MULTILINE)
 # Times, sizes, revisions and ports.
 NUMBER: Final = re.compile(r"\d[\d.:TZ-]*( [kMG]?B)?")
+# It goes on after a line that ends with a backslash or with &&.
+COMMAND: Final = re.compile(r"(?:.*(?:\\|&&)\n)*.*\n")
 
 
 def read_commands(block: Block) -> list[tuple[str, str]]:
@@ -18,7 +20,7 @@ def read_commands(block: Block) -> list[tuple[str, str]]:
     if block.language == "python":
         return [(f"python - <<'END'\n{block.text}END\n", "...")]
     # Where there are no prompts, the page does not show what is printed.
-    return read_dialogue(block.text) or [(f"{line}\n", "...") for line in block.text.splitlines()]
+    return read_dialogue(block.text) or [(command, "...") for command in COMMAND.findall(block.text)]
 
 
 def is_like(answer: str, shown: str) -> bool:

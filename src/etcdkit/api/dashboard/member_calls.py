@@ -6,6 +6,9 @@
 The user's token goes along, and a token that one member gave out counts at all. So each member decides by the roles of
 the page's user, never by the certificate with which its peer connects: a token counts more than a certificate, so there
 is always one, even if it is invalid. Members without authentication ignore it.
+
+Charts and releases always come from the client ports. The member connects there with --client-cert-file, or else with
+--cert-file.
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@
     made by a lock or an election       traced if the client's call is, as an operation below that call's span
 
 A call that is not sampled does not reach the SDK, and gets no wrapper.
+
+At the JSON gateway, the header is `Grpc-Metadata-traceparent`. Only the flags set address and sampling; OpenTelemetry's
+variables set compression (OTEL_EXPORTER_OTLP_COMPRESSION) and batching (OTEL_BSP_*).
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@ They are counted, the member's log warns of them, and the file itself gets a lin
 written again.
 
 Each counter is changed by one thread only, so there is no lock.
+
+The file gets mode 0600, and a member that cannot open it does not start. After a rotation, the new file has the mode
+and group of the old one. Pipes and /dev/stdout are not rotated. Lines are written within 50 ms, without a sync.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Ends a repair: compares the running member's hash with its witnesses', and only then deletes the old store."""
+"""Ends a repair: compares the running member's hash with its witnesses', and only then deletes the old store.
+
+Clients wait for the first comparison: up to five seconds, or three election timeouts if that is longer. An unconfirmed
+member still takes part in Raft. As the leader, it sends its store to a follower that lags far behind.
+"""
 
 from __future__ import annotations
 

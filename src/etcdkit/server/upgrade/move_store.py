@@ -1,6 +1,10 @@
 """Step 1: the store of a release before 0.5 becomes `snap/db`.
 
 The move is one rename. It leaves the small files of `member/store`, by which `finish_move` knows of it.
+
+If `member/store` is on another file system, the data stays in `member/store/db`, and `snap/db` is a link to it. A
+self-repair keeps the new store there, and the old one as `db.NUMBER.old`. A restore that replaces the link puts its
+store into `snap`; `member/store/db` is then outdated, and the operator can delete it.
 """
 
 from __future__ import annotations

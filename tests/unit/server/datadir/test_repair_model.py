@@ -13,7 +13,7 @@ from tests.support.server.repair_model import Model, first_state, list_clusters
 pytestmark = pytest.mark.slow(order=5)
 
 FAULTS_AMONG_FIVE = int(os.environ.get("ETCDKIT_MODEL_FAULTS", "1"))
-MANUAL = Path(__file__).parents[4] / "docs/operate/self-repair.md"
+MANUAL = Path(__file__).parents[4] / "docs/operate/recovery.md"
 
 
 @pytest.mark.timeout(300 * FAULTS_AMONG_FIVE**2)
