@@ -69,12 +69,11 @@ nav:
       - concepts/how-it-is-tested.md
   - Develop:
       - develop/python.md
+      - develop/recipes.md
       - develop/web.md
       - develop/client-failures.md
       - develop/from-python-etcd3.md
       - develop/testing.md
-      - develop/embedding.md
-      - develop/admin.md
       - develop/v2-api.md
       - develop/stability.md
       - Examples: repository/examples/README.md
@@ -109,7 +108,6 @@ nav:
       - reference/data-directory.md
       - reference/connection-limits.md
       - reference/dashboard-api.md
-      - reference/client-interruptions.md
       - reference/benchmark-results.md
       - Python: reference/python.md
       - Changelog: repository/CHANGELOG.md

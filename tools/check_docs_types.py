@@ -12,12 +12,14 @@ from pathlib import Path
 from typing import Final
 
 import etcdkit
+import etcdkit.admin
 
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 BLOCK: Final = re.compile(r"```python\n(.*?)```", re.DOTALL)
 # The code is written as a user writes it: not every function has annotations.
 SETTINGS: Final = "# mypy: allow-untyped-defs, allow-untyped-calls\n"
-# Each block of this page is a program, for a framework that only its test installs.
+# Programs for frameworks that only their test installs. The page shows one of them.
+WEB_EXAMPLE: Final = REPOSITORY / "examples/web"
 WEB_PAGE: Final = REPOSITORY / "docs/develop/web.md"
 WEB_SETTINGS: Final = '# mypy: allow-untyped-decorators, disable-error-code="import-not-found,import-untyped"\n'
 # What the examples of one method take from those of another.
@@ -26,7 +28,10 @@ KNOWN_NAMES: Final = "session: int, added: Member, config: {0}Mirror, lock: {0}L
 
 def page_code(page: Path) -> str:
     """Return all blocks of a page as one program, each at its line of the page."""
-    parts = BLOCK.split(page.read_text())
+    text = page.read_text()
+    for module in re.findall(r"^# (\w+)\.py$", text, re.MULTILINE):  # its names are in this program already
+        text = re.sub(rf"(?m)^from {module} import .*$", "", text)
+    parts = BLOCK.split(text)
     return "".join(f"\n{part}" if at % 2 else "\n" * part.count("\n") for at, part in enumerate(parts))
 
 
@@ -48,7 +53,8 @@ def main() -> int:
     programs = {
         f"{page.stem.replace('-', '_')}_md": page_code(page) for page in pages if BLOCK.search(page.read_text())
     }
-    programs |= {f"web_md_{at}": code + WEB_SETTINGS for at, code in enumerate(BLOCK.findall(WEB_PAGE.read_text()))}
+    programs |= {f"web_{at}": path.read_text() + WEB_SETTINGS for at, path in enumerate(WEB_EXAMPLE.glob("*.py"))}
+    programs |= {"admin_docstring": "".join(BLOCK.findall(etcdkit.admin.__doc__ or ""))}
     programs |= {"docstrings": docstring_code(""), "async_docstrings": docstring_code("Async")}
     with tempfile.TemporaryDirectory() as folder:
         paths = [Path(folder, f"{name}.py") for name in programs]

@@ -84,7 +84,8 @@ def client_only(source, tmp_path_factory):
 
 @pytest.mark.parametrize("program", ["ours", "3.7.4"])
 def test_without_the_extra_the_client_and_etcdctl_work(client_only, program, tmp_path):
-    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/develop/python.md").read_text(), re.DOTALL)
+    pages = "".join((REPOSITORY / "docs/develop" / name).read_text() for name in ("python.md", "recipes.md"))
+    blocks = re.findall(r"```python\n(?!# )(.*?)```", pages, re.DOTALL)
     blocks = [block for block in blocks if "client.settings(" not in block]  # it needs an extra
     tools = "from etcdkit.admin import defragment, diagnose, usage"
     with EtcdServer(executable="" if program == "ours" else str(go_etcd(program) / "etcd")) as server:

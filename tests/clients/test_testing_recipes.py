@@ -82,7 +82,7 @@ def test_uv(type_in_project, tmp_path):
 
 
 def test_the_commands_of_the_github_job(type_in_project, tmp_path):
-    (workflow,) = [block.text for block in read_blocks() if block.place == f"yaml {PAGE}: Installation"]
+    workflow = (REPOSITORY / "examples/testing/github-actions.yml").read_text()
     commands = [step["run"] for step in yaml.safe_load(workflow)["jobs"]["test"]["steps"] if "run" in step]
     before = f'uv add --dev pytest "etcdkit @ {URL}"; touch "$GITHUB_PATH"\n'
     # What a runner does between two steps.

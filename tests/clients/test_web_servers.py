@@ -1,4 +1,4 @@
-"""The examples of docs/develop/web.md in their real servers, with TLS, across a member's restart."""
+"""The programs of examples/web in their real servers, with TLS, across a member's restart."""
 
 import ast
 import json
@@ -27,22 +27,22 @@ from tests.support.reference import REPOSITORY
 
 pytestmark = pytest.mark.slow(order=4)
 
+EXAMPLE = REPOSITORY / "examples/web"
 REQUIREMENTS = ("celery==5.7.0", "fastapi==0.170.9", "flask==3.1.3", "gunicorn==27.0.1", "httpx==0.28.1")
 tls_server = factories.etcd_server(tls=True, scope="module")
 member = factories.etcd_env("tls_server")
 
 
 class Application:
-    """The page's files in a folder. Only their time limits are changed, for a busy machine."""
+    """The example's files in a folder. Only their time limits are changed, for a busy machine."""
 
     def __init__(self, folder):
         self.folder = folder
         self.log = folder / "log"
         self.process = None
-        for block in read_blocks():
-            if block.page == "docs/develop/web.md":
-                code = block.text.replace("Client()", f"Client(timeout={PATIENCE_SECONDS})")
-                (folder / code.split()[1]).write_text(code.replace("ttl=10", "ttl=600"))
+        for path in EXAMPLE.glob("*.py"):
+            code = path.read_text().replace("Client()", f"Client(timeout={PATIENCE_SECONDS})")
+            (folder / path.name).write_text(code.replace("ttl=10", "ttl=600"))
 
     def start(self, command, *sockets, program=(sys.executable, "-m")):
         with self.log.open("w") as log:
@@ -111,7 +111,12 @@ def check_restart(application, member, client, order):
     assert not application.logged("Traceback")
 
 
-def test_the_tests_of_the_page_pass_and_leave_the_cluster_of_the_shell_alone(application, client):
+def test_the_page_shows_the_program_for_fastapi():
+    shown = [block.text for block in read_blocks() if block.page == "docs/develop/web.md"]
+    assert shown == ["# api.py\n" + (EXAMPLE / "api.py").read_text()]
+
+
+def test_the_tests_of_the_example_pass_and_leave_the_cluster_of_the_shell_alone(application, client):
     revision = client.put("config/currency", "USD")
 
     application.start("pytest -p no:cacheprovider")

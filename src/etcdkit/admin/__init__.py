@@ -1,7 +1,42 @@
-"""The operator's tools as a library: backups, restores, exports, maintenance and diagnosis (docs/develop/admin.md).
+"""The operator's tools as a library: backups, restores, exports, maintenance and diagnosis.
 
 They work with members of etcdkit and of Go's etcd. They return values and raise AdminError; they do not print, exit or
 handle signals. Only the names below are public. Those that read archives need the extra `server`.
+
+```python
+from etcdkit import Client, admin
+
+with Client("127.0.0.1:2379") as client:
+    settings = admin.BackupSettings(incremental=True, keep=7)
+    admin.save_archives(client, "archives", settings)  # the first one is full
+    revision = client.put("shop/price", "12")
+    newest = admin.save_archives(client, "archives", settings)[-1]
+    assert admin.verify_archive(newest.path).revision == revision
+
+    admin.export_keys(client, "shop.jsonl", "shop/")  # a path, or a file in binary mode
+    assert admin.import_keys(client, "shop.jsonl", dry_run=True).equal == 1
+
+    for finding in admin.diagnose(client, skip=["authentication"]).findings:
+        print(finding.check, finding.is_critical, finding.text, finding.command)
+    for row in admin.usage(client).rows:
+        print(row.name, row.keys, row.size_bytes)
+    admin.defragment(client, min_free="20%")
+
+for history in admin.list_histories("archives"):
+    print(history.number, [archive.revision for archive in history.archives])
+report = admin.restore("archives", "restored.etcd", point=admin.PointInTime(revision=revision))
+assert report.is_complete, report.missing + report.uncertain
+```
+
+Rules
+  * Settings are named after the flags. Durations are in seconds, and `PointInTime.at` has a time zone.
+  * An invalid setting raises ValueError; InvalidSetting is also an AdminError.
+  * Progress and warnings go to the logger `etcdkit.admin`, or to the AdminLog that is passed as `log`.
+  * The functions block. A coroutine calls them with `asyncio.to_thread`.
+  * A restore that would lack writes raises AdminError. With `accept_loss`, its report lists them instead.
+  * Only `export_keys` and `import_keys` use the client's namespace. The file has the keys without it, so two clients
+    can copy one prefix to another.
+  * `diagnose` also returns `voters`, `working_voters`, `may_fail` and `standby_lag`; `usage` also `rest` and `total`.
 """
 
 from __future__ import annotations

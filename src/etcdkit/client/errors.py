@@ -1,4 +1,4 @@
-"""Errors that the client adds to those of etcd (`etcdkit.base.errors`)."""
+"""Errors that the client adds to those of etcd (`etcdkit.base.errors`). All can be pickled."""
 
 from __future__ import annotations
 

@@ -1,6 +1,14 @@
 """Tells whether a signal handler, or a finalizer, has interrupted the synchronous client in this thread.
 
 The stack is the only record of that which is right at every instruction, and which no exception leaves behind.
+
+Rules for a signal handler
+  * It gets a connection of its own, and the interrupted call goes on. So it can release a lock from `acquire`.
+  * It must not read the interrupted watch, or use a `client.rpc` that was saved earlier.
+  * If it raises, the call ends, and the next one connects again. An acquisition leaves no key and no renewed lease, and
+    the next `read` of a watch has no gap. It must not raise TimeoutError, which looks like a socket's timeout.
+  * If it raises during a release, that goes on in the background. If the release has not begun, `lock.locked()` is
+    still true, and the program must release again.
 """
 
 from __future__ import annotations

@@ -74,7 +74,20 @@ if TYPE_CHECKING:
 
 
 class Etcd:
-    """One member and its listeners, on the running event loop."""
+    """One member and its listeners. Create it inside the running event loop.
+
+    `Config` has the flags as fields; lists of URLs are tuples. `Config(enable_v2=True)` acts as an explicit
+    `--enable-v2=true`. `etcdkit.base.log.silent_logger()` drops the log. In a cluster, `start` waits for a quorum.
+
+    Differences from the `etcd` command:
+
+    - While the program blocks the event loop, the member sends no heartbeats or responses.
+    - It does not configure the garbage collector, the allocator, the limit of open files or the program's loggers. With
+      a large store, pauses may be longer, and no watchdog reports them.
+    - It only turns the collector off while it reads its key index, and hides its lists of keys from it.
+    - On Python 3.12 and later, the compiled modules emit a `DeprecationWarning` about `throw()`. Do not turn that into
+      an error.
+    """
 
     def __init__(self, config: Config, log: logging.Logger) -> None:
         self.config = config

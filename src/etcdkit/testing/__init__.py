@@ -3,6 +3,9 @@
     from etcdkit.testing import EtcdCluster, EtcdServer, Link
 
 Importing this package is cheap: the classes are loaded at first use.
+
+Members use free ports on 127.0.0.1, and under 2 MB of temporary files. Those of another `executable` reserve space for
+their log (upstream: 125 MB); the PATH is not searched for it. Members exit with the tests, even after a crash.
 """
 
 from __future__ import annotations

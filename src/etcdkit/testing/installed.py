@@ -1,4 +1,9 @@
-"""Finds the etcd that the pytest plugin starts in an environment without the libraries of a server."""
+"""Finds the etcd that the pytest plugin starts in an environment without the libraries of a server.
+
+The line `etcd:` in pytest's header names the program. Without the extra `server`, the environment's own `etcd` and
+`etcdutl` run the next program of their name on the PATH. If `lmdb` is installed, the extra counts as incomplete, and
+they fail instead.
+"""
 
 from __future__ import annotations
 

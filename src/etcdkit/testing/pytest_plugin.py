@@ -8,6 +8,13 @@
 
 `factories` makes more of them. pytest imports this module in each run, so it must be cheap: etcd itself is imported by
 the first fixture that is used.
+
+Between tests
+  * After an alarm, or if half of the quota is used, the store is compacted and defragmented.
+  * v2 keys are removed only on members that the plugin has started. Hidden top-level keys (`/_name`) stay, because they
+    cannot be listed.
+  * Each request of a set-up or clean-up may take 30 s. The tests' clients keep the default timeout, so that tests of
+    failures end quickly.
 """
 
 from __future__ import annotations

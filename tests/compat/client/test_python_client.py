@@ -20,6 +20,7 @@ from etcdkit import (
     Compacted,
     EtcdError,
     Unreachable,
+    admin,
     delete,
     exists,
     get,
@@ -375,19 +376,28 @@ def test_errors_name_the_endpoint_and_the_cause() -> None:
 # -- documentation
 
 
-def test_the_page_about_the_client_runs_as_it_stands(
-    server: EtcdProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("page", ["python.md", "recipes.md"])
+def test_a_page_about_the_client_runs_as_it_stands(
+    page: str, server: EtcdProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs" / "develop" / "python.md").read_text(), re.DOTALL)
-    assert len(blocks) >= 11
+    # A block that names its file is a program of its own: tests/e2e/client/test_testing.py runs it.
+    blocks = re.findall(r"```python\n(?!# )(.*?)```", (REPOSITORY / "docs/develop" / page).read_text(), re.DOTALL)
+    assert len(blocks) >= 7
     monkeypatch.setenv("ETCDCTL_ENDPOINTS", server.endpoint)
     monkeypatch.chdir(tmp_path)
     names: dict[str, Any] = {}
-    with ExitStack() as clients:  # the page makes more than one
+    with ExitStack() as clients:
         for block in blocks:
-            exec(compile(block, "docs/develop/python.md", "exec", dont_inherit=True), names)
+            exec(compile(block, page, "exec", dont_inherit=True), names)
             clients.callback(names["client"].close)
-    assert (tmp_path / "backup.db").stat().st_size > 0
+        assert names["client"].get("counter" if page == "python.md" else "results/cat.png")
+
+
+def test_the_example_of_the_admin_functions_runs_as_it_stands(server, tmp_path, monkeypatch):
+    (block,) = re.findall(r"```python\n(.*?)```", admin.__doc__, re.DOTALL)
+    monkeypatch.chdir(tmp_path)
+    exec(block.replace("127.0.0.1:2379", server.endpoint), {})
+    assert (tmp_path / "restored.etcd/member").is_dir()
 
 
 def test_the_table_for_users_of_python_etcd3_runs_as_it_stands(server):
@@ -397,4 +407,4 @@ def test_the_table_for_users_of_python_etcd3_runs_as_it_stands(server):
     exec(f"from etcdkit import Client, put, value\n{first}", names)
     with names["client"] as client:
         exec("\n".join(others), names)
-        assert names["found"] in names["keys"] and (client.get("k").text, client.get("new")) == ("3", None)
+        assert names["found"] in names["keys"] and (client.get("k").text, client.get("new").text) == ("3", "1")

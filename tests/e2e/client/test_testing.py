@@ -49,3 +49,13 @@ def test_the_page_works(tmp_path: Path) -> None:
 
     assert f"{PAGE_TESTS} passed" in run(page, *PYTEST)
     assert run(page, "program.py").startswith("a member at 127.0.0.1:")
+    run(page, "embedded.py")
+    assert (page / "my.etcd/member").is_dir()
+
+
+def test_the_service_of_the_recipes_passes_its_test(tmp_path: Path) -> None:
+    page = (REPOSITORY / "docs/develop/recipes.md").read_text()
+    for name, text in re.findall(r"```python\n# (\w+\.py)\n(.*?)```", page, re.DOTALL):
+        (tmp_path / name).write_text(text.replace("Client()", f"Client(timeout={PATIENCE_SECONDS})"))
+
+    assert "1 passed" in run(tmp_path, *PYTEST)

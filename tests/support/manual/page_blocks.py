@@ -23,6 +23,7 @@ ELSEWHERE: Final = {
     "console docs/start/secure-cluster.md": "e2e/manual/test_operate_pages.py",
     "console docs/operate/troubleshooting.md": "e2e/manual/test_operate_pages.py",
     "python docs/develop/python.md": "compat/client/test_python_client.py",
+    "python docs/develop/recipes.md": "compat/client/test_python_client.py",
     "python docs/develop/web.md": "clients/test_web_servers.py",
     "python docs/develop/testing.md": "e2e/client/test_testing.py",
     "sh docs/develop/testing.md": "clients/test_testing_recipes.py",

@@ -1,4 +1,12 @@
-"""Says on standard error that a command cannot reach its cluster, and why. Otherwise it would look idle."""
+"""Says on standard error that a command cannot reach its cluster, and why. Otherwise it would look idle.
+
+Each new cause gets a line, which is repeated once a minute. `watch`, `lock`, `elect`, `make-mirror` and `snapshot save
+FILE` begin after --dial-timeout, or after 3 s if they have lost a connection. Other commands begin once they outlast
+--command-timeout, or after 30 s. `doctor` reports only its result, and `dashboard` names the cause on its page.
+
+After a timeout, etcdctl asks a member whether it has a leader, which takes up to 2 s more. API 2's watches ask
+`/health` for that, after 3 s and then every 15 s.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""A queue of jobs: each is taken by one worker at a time, in the order of arrival, and at least once."""
+"""A queue of jobs: each is taken by one worker at a time, in the order of arrival, and at least once.
+
+A job costs three log entries: its put, its claim and its removal. A client that only puts jobs without an id or a delay
+needs permission only for `NAME/jobs/`.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,10 @@ A job costs the same few log entries with any number of workers:
     and do nothing if they see a claim meanwhile. Few of them draw a short time, so few claims collide.
 
 Delayed jobs that are due and the other jobs are merged by the revisions of their puts, so neither kind starves.
+
+So an idle worker may wait up to half a second before it takes a job, and a busy one passes a returning job by for up to
+0.1 seconds. The cost of a take does not depend on the length of the queue, except that an upstream member counts all
+waiting jobs for a client's first take.
 """
 
 from __future__ import annotations

@@ -10,6 +10,18 @@ Rules
   4. `close` waits for clean-up only where waiting is possible. Elsewhere it neither raises nor hangs. A subclass may
      extend it.
 
+What follows from them
+  * `election.run` is a call. Its leadership has no block of the program's, so `close` ends it.
+  * A block in the function of `update` or `transact` counts as nested.
+  * After a `close`, renewals and releases use other connections, and bypass the methods of a subclass.
+  * A `close` in another event loop ends only waits. A `client.rpc` that was saved before a `close` stays closed.
+  * `close` returns at once in a signal handler under gevent or eventlet, and at the interpreter's exit. A forked
+    process does not wait for its parent's waiters.
+  * If an event loop is closed while a task is in a block of the client, the garbage collector ends that block later.
+    This can close the client in the loop that runs then. So end all tasks first, as `asyncio.run` does.
+  * A release that no member answers goes on in the background after 5 seconds. The next `close` limits that to about 5
+    more; the key then stays for its TTL. So it may at the interpreter's exit, if a new connection needs an import.
+
 There is no mutex: a signal handler, a forked process or the interpreter's exit could find it taken for ever.
 """
 

@@ -155,6 +155,9 @@ class AsyncMaintenance:
     async def move_leader(self, member_id: int) -> None:
         """Let another member lead. Only the leader can do that, so it is asked.
 
+        If a follower answers at the leader's URL, the client's endpoints are tried in turn. So behind a load balancer
+        that keeps each connection on one member, list the members' own addresses.
+
         ```python
         members = await client.cluster.members()
         await client.maintenance.move_leader(members[-1].id)

@@ -41,7 +41,11 @@ class AsyncSchedule:
         print("a job is added at each full hour")
     ```
 
-    If no holder runs or reaches the cluster, the times that were missed become one job afterwards.
+    If no holder runs or reaches the cluster, the times that were missed become one job afterwards. A holder that
+    cannot add a job keeps trying, and the logger `etcdkit.schedule` warns once a minute.
+
+    If the only holder's clock is more than a minute ahead, it adds jobs early. Once the clock is right, the schedule
+    goes on, and later skips the times that were used.
     """
 
     def __init__(self, client: AsyncStore, prefix: bytes, name: bytes, value: bytes, timetable: Timetable) -> None:

@@ -1,7 +1,9 @@
 """The retry budget of one call, stream or keep-alive: which failures are retried, and after which pause.
 
 A write is retried only if it was certainly not carried out. A request that was never sent is retried until its
-deadline. A quorum of the endpoints is tried before the first pause.
+deadline. A quorum of the endpoints is tried before the first pause. A write that a GOAWAY has excluded counts as never
+sent. A read also goes to another member once its timeout, divided by the number of endpoints, has passed; the first
+response is used.
 
 Unlike etcd's client, this one does not retry a write that was cancelled or reset (it may have been applied), goes on
 with a watch that was cancelled or whose member has no leader, and ends a keep-alive that is refused for good.

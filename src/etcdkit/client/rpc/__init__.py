@@ -9,6 +9,9 @@
 Both have the same services (kv, lease, cluster, maintenance, auth, and watch), return the protobuf messages of
 `etcdkit.pb.rpc_pb2`, and raise `etcdkit.base.errors.EtcdError` or its subclasses. They never import server code.
 
+There are no methods for Lock, Election or Hash, and `auth` has only `authenticate`.
+`etcdkit.explain(error, is_write=True)` converts an error to that of `etcdkit.Client`.
+
 For watches, and other calls without a time limit, pings notice a member that hangs:
 
     RpcClient(["10.0.0.1:2379", "10.0.0.2:2379"], keepalive=Keepalive(seconds=10, timeout_seconds=6))

@@ -1,4 +1,9 @@
-"""The connections of the asynchronous client, and its ways to wait. `pool` is its twin."""
+"""The connections of the asynchronous client, and its ways to wait. `pool` is its twin.
+
+After a call has timed out or was cancelled, its connection is dropped unless it answers a ping within a second. It gets
+five after a cancellation, or after a single timeout of less than a second, and then no extra ping is sent while other
+calls are open. Other writes on a dropped connection have an unknown outcome.
+"""
 
 from __future__ import annotations
 

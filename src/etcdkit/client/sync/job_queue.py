@@ -1,5 +1,9 @@
 # Generated from client/aio/job_queue.py by tools/generate_sync_client.py. Do not edit.
-"""A queue of jobs: each is taken by one worker at a time, in the order of arrival, and at least once."""
+"""A queue of jobs: each is taken by one worker at a time, in the order of arrival, and at least once.
+
+A job costs three log entries: its put, its claim and its removal. A client that only puts jobs without an id or a delay
+needs permission only for `NAME/jobs/`.
+"""
 
 from __future__ import annotations
 

@@ -36,7 +36,10 @@ class Lock:
 
     `revision` grows from holder to holder: a storage that refuses smaller numbers is safe from a holder that
     was paused. `lost` is set when the lock may have gone to another client, for example after a cut connection.
-    Then the end of the block raises LeaseLost, unless the block has raised an exception of its own.
+    Then `is_held` stays false, and the end of the block raises LeaseLost, unless the block has raised an exception of
+    its own. `release` does not raise it: look at `lost` before.
+
+    With a short timeout and no reachable member, a wait still gets 2 seconds to start, and one to clean up.
     """
 
     def __init__(self, client: Store, name: Text, ttl: Ttl, timeout: Duration | None, value: Text = b"") -> None:

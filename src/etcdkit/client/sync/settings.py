@@ -32,7 +32,7 @@ class Settings(Generic[Model]):
 
     The key `config/db/port` is the field `db.port`. A list or a dictionary can be one key with JSON. Keys without a
     field are ignored, unless the model forbids them. The block raises InvalidSettings at its start if the keys do not
-    fit the model.
+    fit the model. Later, the logger `etcdkit.settings` warns instead. No message shows a value.
     """
 
     def __init__(

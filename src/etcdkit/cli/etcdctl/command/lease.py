@@ -1,4 +1,9 @@
-"""etcdctl lease grant | revoke | timetolive | list | keep-alive. Lease ids are hexadecimal."""
+"""etcdctl lease grant | revoke | timetolive | list | keep-alive. Lease ids are hexadecimal.
+
+`keep-alive` ends one TTL after its last acknowledged request, because the lease may be gone by then. As upstream, it
+then prints that the lease has expired, and exits with code 0; the cause goes to standard error. The first answer must
+come within --command-timeout, or --dial-timeout plus 1 s if that is longer.
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,9 @@ A snapshot is written to `<file>.part`, which is renamed to `<file>` only once i
 download never looks like a snapshot.
 
 With one of the flags BACKUP_FLAGS, `save` fills a folder instead.
+
+`save FILE` waits for its member without a limit, unless --command-timeout is given. Unlike upstream, that limits only
+the wait for a connection, not the download.
 """
 
 from __future__ import annotations
