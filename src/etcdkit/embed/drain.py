@@ -4,6 +4,7 @@ Rules
   * An HTTP/2 client gets GOAWAY, an HTTP/1.1 client `Connection: close`. Requests that cross this notice are served.
   * Draining ends when no request is in progress, and each client has disconnected or has had GRACE_SECONDS to react.
   * Nothing waits for open-ended requests such as watches. They are served until the end, and then get UNAVAILABLE.
+    The gateway sends that as status 503, or as a stream's last message. A v2 wait ends without an event.
   * A waiting Lock or Campaign call keeps its key, for the client's retry at another member. Its end would delete the
     key, so it may end only when this member proposes nothing more.
   * With require-leader, such a call first deletes its key, and then fails. jetcd always sends that, and may not retry:
