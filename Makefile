@@ -101,7 +101,7 @@ scenarios: dev        ## replay the raft scenario files below DIR (default: thos
 
 ### Long runs with faults
 
-sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, about 10 minutes) from FIRST on: docs/internals/simulator.md
+sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, about 10 minutes) from FIRST on: sim/README.md
 	.venv/bin/python -m sim --seeds $${SEEDS:-1000} --first $${FIRST:-0}
 
 models: dev           ## check the models of Raft, reads and leases with Spin: about 3 minutes; ARGS=leases for one

@@ -114,12 +114,7 @@ nav:
   - Internals:
       - internals/architecture.md
       - internals/design.md
-      - internals/memory.md
-      - internals/storage.md
-      - internals/slow-disks.md
-      - internals/simulator.md
-      - internals/dependencies.md
+      - Simulator: repository/sim/README.md
       - Contributing: repository/CONTRIBUTING.md
       - Tests: repository/tests/README.md
-      - internals/releasing.md
       - Security policy: repository/SECURITY.md

@@ -5,7 +5,11 @@
 
 On Windows, and without a compiler or libnghttp2, pip builds neither: HTTP/2 then runs on h2, which is slower.
 ETCDKIT_NO_EXTENSIONS=1 forces that. tools/setup.sh sets it, and compiles in a step of its own, which keeps its results.
-Why, and what it brings: docs/internals/design.md.
+
+A put makes about 200 Python calls, with no single hot spot. mypyc halves their CPU time; Cython's pure mode would keep
+the costly attribute lookups. Each module is a separate C file, for fast rebuilds, and -O1 compiles faster than -O2 and
+is almost as fast. The price: builds take longer, and need a pinned mypy. Compiled modules cannot be debugged or
+profiled, and in log lines, `caller` and `where` name the nearest uncompiled function.
 
 This file is also the build backend: that of setuptools, except that it asks only for the compilers that will run.
 """

@@ -1,4 +1,4 @@
-"""Trace of a run: one line per event, in fixed columns (docs/internals/simulator.md).
+"""Trace of a run: one line per event, in fixed columns (sim/README.md).
 
 The same seed gives the same lines.
 

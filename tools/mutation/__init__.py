@@ -1,1 +1,1 @@
-"""The mutation score of the simulator: see __main__.py, and docs/internals/simulator.md."""
+"""The mutation score of the simulator: see __main__.py, and sim/README.md."""

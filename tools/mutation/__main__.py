@@ -67,7 +67,7 @@ MUTATED: Final = (
     "storage/wal/segment.py",
     "storage/wal/stored_entries.py",
 )
-# Files and functions that docs/internals/simulator.md lists as not simulated, and those that only describe.
+# Files and functions that sim/README.md lists as not simulated, and those that only describe.
 LEFT_OUT: Final = {
     "texts": "describe.py status.py name_alarm",
     "replaced": "disk_thread.py heartbeat_delay.py export_stream.py log_spill.py _read_verified",

@@ -1,4 +1,10 @@
-"""The services of a member: what its ports serve, and the listener by which its server reaches them."""
+"""The services of a member: what its ports serve, and the listener by which its server reaches them.
+
+A start loads the whole server. The gRPC services, replication and maintenance are imported before the member serves,
+even if they are never used, and the HTTP services on a thread right after that. Only code for an unusual flag or data
+directory is imported where the start needs it. A later import would pause the event loop, and fails without a free file
+descriptor, or after an upgrade has replaced the files. The price: imports take most of a start's CPU time.
+"""
 
 from __future__ import annotations
 

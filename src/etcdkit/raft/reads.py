@@ -29,6 +29,8 @@ The member that asks is a witness only for its own read: its request may have le
 
 The leader's own read then goes only to the members that were the fastest the last time all were asked. All are asked
 again after each tick, and by `ask_all_again` if one is late. This changes who confirms a read, not how many must.
+A follower's read so takes one round trip instead of two. A stalled follower can delay the leader's reads until it asks
+all. As this departs from upstream, the simulator has planted bugs for it.
 
 Upstream: raft/read_only.go, stepLeader's MsgReadIndex. It always asks all members.
 """

@@ -1,6 +1,9 @@
 """The environment of a server: everything that it does not decide itself.
 
 `embed` gives it the real one, the simulator a virtual one. So both run the same server.
+
+That way the simulator also tests how the parts are connected. It needs a disk, a store and a network of its own: with
+real ones, a run would take minutes.
 """
 
 from __future__ import annotations

@@ -1,7 +1,15 @@
 """The rules of maintenance: which tasks may run together, and how much disk space each may take.
 
 server/upkeep/schedule.py admits tasks by the first part. Tasks and their child processes ask the second part before
-they write. docs/internals/storage.md has both as one table.
+they write. Two tasks that each fit could otherwise fill the disk together.
+
+Installing a snapshot and repairing the own store are no tasks here. The first ends a defragmentation, and the second
+runs before all tasks. Each may take all of the disk but the reserve. A task that gets no disk space, thread or process,
+or whose child is killed, fails alone, and logs the cause.
+
+A client's timeout includes the wait for its turn. To shorten it, a compaction skips its configured pauses while a
+defragmentation waits, and gives way if readers hold it up. The defragmentation then runs twice. While the store's map
+must grow and has less than 128 MiB left, writes also wait for the running hashes.
 """
 
 from __future__ import annotations

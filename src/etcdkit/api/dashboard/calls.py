@@ -2,6 +2,9 @@
 
 A member implements it in process (`member_calls`), `etcdctl dashboard` with a client. Both send the same requests, so
 etcd's roles decide what a user sees and changes, and everything works with Go's etcd, too.
+
+The JSON gateway would not do: it allows all origins by default, and cannot reach other members. The page is plain ES
+modules, without a build step. It decodes Kubernetes objects itself, so their field names are in the repository twice.
 """
 
 from __future__ import annotations

@@ -38,6 +38,7 @@ Metadata = list[tuple[bytes, bytes]]
 
 # How long a call waits if the user is above the limits for one client.
 LIMITED_SECONDS_MAX: Final = 10.0
+# An invalid token. Without any, the member's own certificate would authenticate the user's request at a peer.
 NO_TOKEN: Final = b"none"
 
 

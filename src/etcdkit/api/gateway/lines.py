@@ -5,6 +5,10 @@
 
 A text exists while any stream has its message queued, and one of those streams pays for it. It is counted from the
 start, by an estimate: otherwise the budget would admit many more messages than it can hold as JSON.
+
+With a text for each watcher, 300 watchers and one put of 1 MB would need 1 GB. Some clients parse each HTTP chunk by
+itself. So a line is one chunk, is encoded whole, and is then written in parts of 64 KiB. On a WebSocket it is one
+frame, and the client's pings and requests wait for its end.
 """
 
 from __future__ import annotations

@@ -2,7 +2,8 @@
 
 A request enters the log in its canonical encoding, whatever the client sent: parsers disagree about other encodings.
 Older upstream members take an empty `range_end` for "all later keys", and protobuf 7 refuses a padded length that
-protobuf 4 accepts.
+protobuf 4 accepts. So a request is encoded again, on all levels of a transaction, and loses its unknown fields. A put
+keeps its bytes if they are canonical already, which saves copying its value.
 
 Source: etcdserverpb.KV; the checks are those of upstream's api/v3rpc/key.go.
 """

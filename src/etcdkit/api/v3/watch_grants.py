@@ -13,6 +13,26 @@ its turn ends when its client has read that.
 
 If that takes too long, the call keeps its part and the lane goes on. Slow clients often come together, and would use up
 the lane. So the calls that have read no more than that one leave the lane, and wait only for their grant.
+
+A watch cannot pass those that start in the same second, or that hold the lane's parts. Nor can a replay at a revision
+with more than 4 MiB of events.
+
+New events need no grant. For older ones, `has_room` applies these rules before the pool's. A response is huge if it
+exceeds both 4 MiB and the free memory less half of the budget. Each rule ends with the load that needs it, and a word
+for `pytest tests/unit/api/v3 -k`.
+
+  W1. It was up to date a second ago, and the response is not huge. The pool is within its share and loan, or the
+      reserve is not exhausted. The stream goes on.
+      A healthy watch in a burst, beside slow ones (`drains_at_once`).
+  W2. The response is huge, and the stream neither waits nor has a grant of that size. The stream loses its grant; W5
+      decides.
+      Large deletions with previous values (`memory_is_short`).
+  W3. It has waited for a grant, and has not used it yet. The stream goes on.
+      A response that takes longer to build than a grant lasts (`keeps_its_turn`).
+  W4. It has a claim. The stream goes on if that is granted.
+      A replay of many steps (`a_grant_expires`).
+  W5. Otherwise, the stream goes on if the pool's rules 2 to 10 allow it, or else claims at least 1 MiB.
+      Many replays at once (`few_older_events`).
 """
 
 from __future__ import annotations
@@ -84,10 +104,7 @@ class WatchGrants:
         return max(int(self._count_free_bytes() / copies), OUTBOX_BYTES_MAX)
 
     def has_room(self, stream_id: int, size_bytes: int, is_recent: bool) -> bool:
-        """Return whether a stream may get older events now. If not, it waits for a grant.
-
-        The rules have their numbers from docs/internals/memory.md.
-        """
+        """Return whether a stream may get older events now. If not, it waits for a grant."""
         state, is_huge = self._states[stream_id], False
         if size_bytes > OUTBOX_BYTES_MAX:
             size_bytes = int(size_bytes * state.handler.copies)

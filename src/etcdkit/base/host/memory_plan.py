@@ -3,6 +3,29 @@
     limit of the cgroup  --memory_limit.py-->  budget  -->  pools, Raft log, write buffers  -->  the rest: the reserve
 
 `parts` adds up to the limit. What outgrows its part takes its memory from the reserve while it needs it.
+
+The parts share one limit, because several kinds of overload can come at once. In MiB, with the default budget:
+
+    memory limit                               256     512   1,024   4,096
+    the interpreter and one child process       80      80      80      80
+    waiting logins and the value cache          48      48      48      48
+    applied Raft entries                         8      16      32      64
+    write buffers and changed pages             24      48      96     192
+    the budget                                  64     128     256   1,024
+    the reserve                                 32     192     384     512
+    the key index                                0       0     128   2,176
+    sum                                        256     512   1,024   4,096
+
+Outside the plan
+  * Below 256 MiB, the sum exceeds the limit.
+  * One message of any size in each pool, and a slow follower's entries, may come when the reserve is lent already.
+    Likewise, a child process may start, or the value cache may fill, while a burst holds the overdraft.
+  * It does not bound the key index, v2 keys, connections and their buffers, idle streams, watchers, their reads of the
+    history, or entries that are not applied yet. Nor the v2 history: with fewer than 1,000 events of any size, it would
+    refuse watches that upstream serves.
+  * A sort by value holds the values that it returns. The JSON gateway holds a watch response at 2.3 times its size.
+  * A start takes about 100 bytes for each WAL entry since the last `.snap`.
+  * The store reserves address space, which costs no memory: at first twice the quota, or less under `ulimit -v`.
 """
 
 from __future__ import annotations

@@ -15,6 +15,9 @@ Rules
   * Ticks, peer messages, keep-alives and other small requests never come here.
 
 A slice cannot be interrupted, so it should take about a millisecond at most.
+
+Work is sliced because all logic runs on one thread, and heartbeats must be on time. The price: readers must skip
+half-finished writes, and a compaction must wait for readers.
 """
 
 from __future__ import annotations

@@ -16,6 +16,9 @@ Rules
   * One thread, and no event loop: only so a fork is safe.
 
 With `is_small` a member takes as much of the disk as its data: space for the log is not reserved (62 MB in production).
+
+A forked member is still a process that a test can kill or pause. Unlike in production, members for tests skip fsync,
+the graceful shutdown, and the check for an existing cluster.
 """
 
 from __future__ import annotations

@@ -23,6 +23,10 @@ Rules
     response in any step only costs time.
 
 The same code runs in `etcd` (start.py) and in the simulator. Promotion follows after the start (promotion.py).
+
+Upstream derives all initial ids from flags. An empty member then cannot tell whether it starts late, or has lost votes
+and acknowledged writes, and a cluster that is founded again could mix its log with an old disk's. Tickets prevent both.
+The price: founding needs all listed members, and waits for any that fails midway.
 """
 
 from __future__ import annotations

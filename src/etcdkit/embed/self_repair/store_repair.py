@@ -1,4 +1,16 @@
-"""The two steps that replace a store before the member starts: from a peer, or from the member's own log."""
+"""The two steps that replace a store before the member starts: from a peer, or from the member's own log.
+
+A rebuild needs a complete WAL, of which no segment was purged. Once there is a Raft snapshot, the member must also have
+begun empty, without a restore, an import or the data of an early release, and the cluster must never have been
+downgraded. The WAL has the requests, alarms and expiries, but not the member's flags:
+
+  * Defragmentations are not in it. A store above half of its quota is defragmented before the member serves.
+  * The old store, the last Raft snapshot and the WAL show which learners were accepted. Today's --max-learners decides
+    only about a learner that is newer than the readable files, and has never started or was requested twice in a
+    second.
+  * Logins make no tokens, so clients log in again.
+  * The minimum TTL and the checkpoints of leases follow today's flags.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,10 @@ one. Or the turn has sent many entries already: a follower that catches up may g
 
 Messages leave in the order in which they came. For raft, the wait is a delay of the network. Its window of appends
 limits what can wait here.
+
+A new commit index waits for a millisecond, and only if no follower's client waits for it. Followers neither write nor
+acknowledge it (raft/following.py). So sequential puts cost each follower one message instead of two. The price:
+followers may apply a millisecond later, and a lost acknowledgement is noticed only at the next heartbeat.
 """
 
 from __future__ import annotations

@@ -7,7 +7,8 @@ the store is copied.
 
 The only member of a cluster applies such a write before it is synced: write, apply, sync, then respond. This is safe
 because nothing outside this turn sees data that is not durable yet: there are no messages to send, the backend begins
-no commit, and no other code runs.
+no commit, and no other code runs. So applying overlaps with the I/O; io_uring, O_DIRECT and Linux AIO are no faster.
+If the cluster has another member, even a learner, the sync comes first.
 
 A snapshot from a leader is one long write. Later writes wait until it is installed.
 """

@@ -9,6 +9,10 @@ checkpoint also waits until the log has reset that (see `checkpoints`).
 A keep-alive extends its lease before it waits, or the lease could expire meanwhile. That needs no confirmation, because
 a lease may live longer than promised. It is renewed again with the response, from which the client counts.
 
+So the leader's disk delays the responses, and a client may give up a lease whose keep-alive is not answered within its
+TTL. While the leader lags by more than the election timeout, leases age more slowly, and none is revoked for its
+expiry. A leader that is deposed meanwhile forwards the keep-alive, or fails it after the request timeout.
+
 Upstream: EtcdServer.LeaseRenew, EtcdServer.leaseTimeToLive, lease/leasehttp.
 """
 

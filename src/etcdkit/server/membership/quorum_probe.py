@@ -6,6 +6,14 @@ also accepts a slow election, once the freeze has lasted much longer than the vo
 
 The leader appends empty entries, and times their acknowledgements. That includes the network, and works with upstream
 followers, in an idle cluster, and while the leader's own disk is frozen.
+
+    reason for the transfer   who must acknowledge          within
+    --avoid-leadership        a quorum                      40 % of the election timeout
+    --slow-disk-handover      a quorum without the leader   the same, and half of the leader's write latency
+    a frozen disk             a quorum without the leader   half of the time since it froze, and 8 election timeouts
+
+Otherwise the leader logs `keeping the leadership`. A frozen leader also stays if the network is so slow that a
+successor would step down again.
 """
 
 from __future__ import annotations

@@ -8,6 +8,10 @@ read that turns out to be long changes it.
 If the memory budget has no more room for a read, it drops its work, leaves its place, and waits for twice as much. So a
 waiting read keeps no values in memory, and holds no revision. If the client has disconnected, the read ends at its next
 slice.
+
+A client cannot know the size of a page in advance. So an export sends the header field `etcdkit-page-bytes-max`, with
+12 MiB. A range with a limit above 1 is given up once it has built more than that, and the client asks for fewer keys.
+Upstream ignores the field, and builds up to 256 values for a page.
 """
 
 from __future__ import annotations

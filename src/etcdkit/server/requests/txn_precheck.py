@@ -11,6 +11,9 @@ Rules
   * The error is the one that applying would give. But a compare can change its outcome before the entry is applied. So
     beside upstream members, a bad revision also counts in the writing branch that is not chosen now.
   * A compaction, or a change of permissions, can still enter the log between the check and the transaction.
+
+Our members all reject such a transaction when they apply it, as etcd 3.7 does, whatever --behave-as says. The price of
+the check: a writing transaction that names a revision first waits for a ReadIndex round.
 """
 
 from __future__ import annotations

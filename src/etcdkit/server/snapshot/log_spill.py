@@ -8,6 +8,11 @@ Rules
   * The files leave room for a defragmentation.
   * A failure never stops the member. The entries stay in memory. Those that are on disk already stay there, unless
     a write has failed or the member may need their space. Then they count as compacted: the follower gets a snapshot.
+
+A follower must catch up whenever its link is faster than the writes. Upstream keeps these entries in memory, without a
+limit during a transfer. The WAL has them, too, but it has no index, and --max-wals removes them. The price: they are
+written twice, and the event loop reads them. The files hold at most four times `dbSize`, plus the memory budget. Beyond
+that, or if a file fails its checksum, the follower gets another snapshot.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ Rules
   * Only the first leaf may be empty.
   * New keys of a leaf are `pending` until there are many, or until its order is needed: they share its cache misses.
 
-Why not `sortedcontainers`: docs/internals/design.md.
+`sortedcontainers` is not used, because it cannot load sorted runs in bulk, and keeps its lists private.
 """
 
 from __future__ import annotations

@@ -18,6 +18,10 @@ Rules
 
 The caller ends entries (Backend.end_entry); the store never does.
 
+Small and large requests run the same code, because each further path could diverge from upstream or from other members.
+Only puts, gets and transactions of a single key have a fast path. The price: a large read that has to queue repeats its
+first slice.
+
 Upstream: mvcc/kvstore.go, etcdserver/apply.go.
 """
 

@@ -2,6 +2,10 @@
 
 Recent changes come from the backlog, others from the store. The last read from the store is kept until the next tick:
 a watcher needs several steps for it, and its values are the previous values of its later changes.
+
+A read is limited in bytes, because upstream's 1,000 revisions can hold 1.5 GB. Previous values have limits of their
+own, because a deletion of a few bytes can have a large one. A revision is never split, even for a watcher that accepts
+fragments.
 """
 
 from __future__ import annotations

@@ -7,6 +7,9 @@ for the GIL with a busy loop needs 0.4 ms per item on average (10,000 items: 4.3
 thread runs only begin and commit: they block, and LMDB ties them to one thread.
 
 One transaction holds everything, including the consistent index, the term and the checksums.
+
+So `Backend.poll` must run in every turn, and commits keep up only if a turn's writes can be added in about 1 ms. Code
+that waits for a commit must ask for it with `commit_soon`, because small changes wait for each other.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 LMDB writes a changed page to a new place, and reuses the old one only when no read transaction can see it. So a
 compaction gets a budget of leaves to change. It gets the next budget when all readers have reached the commit of the
 last one. The budget counts leaves, not records: a hundred deletions may change one leaf, or a hundred.
+
+Old revisions lie on most pages, so without a budget a compaction can double the file, and exceed the quota. With it, a
+compaction takes up to about 200 commits, and waits for snapshots and hashes as storage/maintenance_rules.py says.
 """
 
 from __future__ import annotations

@@ -13,6 +13,10 @@ as in bbolt, and a page fault reads one page. Where that is too little, the page
 
 These are hints, which never change a result. Readers end their step when `disk_reads` grows. The clock only saves a
 system call: on cached pages, steps have the same size however slow the machine is.
+
+A store counts as large above half of the memory that is available for the page cache. A cold scan of it needs up to
+three times the CPU time, which shows only on a fast disk, and the event loop still waits for each read. Snapshots,
+defragmentation and offline commands have a map of their own, which keeps read-ahead. So does a member on macOS.
 """
 
 from __future__ import annotations

@@ -2,6 +2,13 @@
 
 Records are verified as they are read, and their checksums are copied, not computed again. So the copy has the totals
 of the store, and cannot make corruption look valid.
+
+A copy of the used pages would free little, because LMDB merges only pages that are less than a quarter full. But a
+repacked file cannot be streamed, so snapshots copy pages.
+
+`dbSizeInUse` estimates the repacked size from a sample of the leaves, at the start and after each compaction. That
+needs no stored counter, and no work for each write. It lags during a compaction, and covers only revisions and their
+checksums: the pages of other buckets count as full.
 """
 
 from __future__ import annotations

@@ -5,6 +5,10 @@ Every failure raises StorageError; nothing is retried or ignored.
 Go's etcd uses Linux's open-file-description locks, and flock if the file system does not have them. The two kinds do
 not see each other, so we take both, and each program keeps the other out. Both locks belong to the open file: they end
 when it is closed, however the process ends, and a second open of the same file in the same process is refused too.
+
+Large files are freed in steps. If a file system discards freed blocks at once, a sync of the WAL waits for that: 40 ms
+for a segment, and seconds for a store. A file stays whole if it has another name or another reader, and on file systems
+that may not report every reader.
 """
 
 from __future__ import annotations

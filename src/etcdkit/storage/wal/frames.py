@@ -9,6 +9,15 @@ a hard state belongs to a later write, and so does a snapshot record, which is a
 
 Everything that looks like a record counts as one, even inside a value that holds a part of a log. In doubt the log is
 refused.
+
+Upstream truncates the log at both kinds of gap. Marks are used instead of an exact offset, which would change the
+format.
+
+Limits
+  * Corruption of the last synced records still looks like a torn write.
+  * With --unsafe-no-fsync, every gap in the last segment counts as torn.
+  * A record counts as corrupt if one flipped bit explains its checksum, unless it ends in 4 KiB of zeros, as after a
+    kill. So if a power failure loses only the middle of a record of 1 MB, one start in 500 is refused.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ It covers only `data`, not length, type, padding and the fields' tags. These are
   * each record must continue the records before it (`replay`).
 
 Marks are an addition of ours: four bits of the top byte that etcd leaves zero and ignores. They tell a write that a
-power failure interrupted from one that was synced (docs/internals/storage.md):
+power failure interrupted from one that was synced (see `frames`):
   * three bits number the write, from 1 to 7 and then again from 1. The number increases only after a sync, so
     everything before the first record of a number was durable when that record was written. 0: written by Go's etcd;
   * one bit says that the record is the last of its number.

@@ -2,6 +2,9 @@
 
 Memory holds 41 bytes for each entry, however large it is. Each use reads the data again, and verifies it. Slices and
 selections read nothing. A file stays open while any sequence has one of its entries.
+
+So a member that runs within a memory limit also starts within it. Each use costs a system call on the event loop. A
+memory map would avoid that, but a bad sector would then kill the process, also during a recovery.
 """
 
 from __future__ import annotations

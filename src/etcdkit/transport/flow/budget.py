@@ -13,6 +13,10 @@ A call waits only for a pool below those that it holds, so the pools cannot dead
 stop the others. Raft, peer traffic and the member's own proposals have no account, and never wait.
 
 The pools that slow clients can fill borrow from the reserve. The sizes come from base/host/memory_plan.py.
+
+A unary gRPC call costs 2 KiB of `calls`. A request above 16 KiB claims three times its size as an upload, once 16 KiB
+have arrived; while `calls` is short, so does one above 256 bytes. It waits until its client's deadline, even without a
+quorum. While the v2 API accepts writes, all its requests use `uploads`, also those without a user.
 """
 
 from __future__ import annotations

@@ -6,8 +6,42 @@
     |  first half  |  borrowed from the reserve  |  second half  |
     '---------------- open room -----------------'--- headroom --'
 
-The table "Grant rules" in docs/internals/memory.md says when a claim waits, and why. Its numbers are used here:
-`maybe_grant` has rule 1, `allows` has rules 2 to 10, and `_is_overdue` has rule 11.
+For a new claim, the first of rules 1 to 10 that applies decides; if none does, it waits. Whenever bytes are released,
+waiting claims are tried in turn, with rules 2 to 11. `maybe_grant` has rule 1, `allows` has rules 2 to 10, and
+`_is_overdue` has rule 11. Each ends with the load that needs it, and a word for `pytest tests/unit/transport/flow -k`.
+
+  1.  Bytes were just released, others wait, and rule 3 does not apply. The claim waits.
+      New calls would take all that is released (`before_new_claims`).
+  2.  The pool is empty. The claim is granted.
+      Another kind of call has taken the reserve (`an_empty_pool`).
+  3.  The connection stays within 32 KiB. Not in `proposals`. The claim is granted.
+      Small calls beside any flood (`has_a_minimum`).
+  4.  The connection is prompt: its last timed gRPC message of at least 512 KiB took less than a second. It stays within
+      a quarter of the pool, and no other one uses this rule. The claim is granted.
+      A fast client among slow ones whose calls are as large (`prompt_clients`).
+  5.  The pool may borrow, and only streams have exhausted the reserve. At most half of the pool is in use. The claim is
+      granted.
+      Reads and uploads beside a huge watch event (`huge_watch_event`).
+  6.  The pool may borrow, and the reserve is exhausted: less than an eighth of the budget is free. The claim waits,
+      unless rule 9 applies and it needs at most a third of the free memory.
+      A burst of responses that cannot wait (`conflicts_of_an_api_server`).
+  7.  At most half of the pool is in use. The claim is granted, with any size.
+      A list that is larger than the budget (`half_empty_pool`).
+  8.  It fits into the open part. The claim is granted.
+      Slow clients, while there is memory to spare (`whole_open_room`).
+  9.  It is small: it leaves twice its size of the headroom free. One connection gets at most half of the headroom. The
+      claim is granted.
+      Pages beside a flood of lists (`room_for_smaller_claims`).
+  10. The pool may borrow, half of the headroom is free, and the claim needs at most half of the free memory. It is its
+      connection's only one, or has a quarter of the pool's size while the connection's others have been smaller. If an
+      oversized message is unread, the claim is at least twice as large. The claim is granted.
+      A list beside a flood of pages (`passes_a_flood_of_pages`).
+  11. It is next in turn, and others have overtaken it by 16 times its size, or the pool's if that is less. The pool has
+      no oversized message. It is within its share, or within its loan while the claim fits into the free memory. The
+      claim is granted, even against rule 6.
+      Endless smaller claims (`do_not_starve`).
+
+A granted message is oversized if it meets none of rules 4, 8 and 9, and exceeds 32 KiB.
 
 What does not fit of one message is the pool's excess. It takes no headroom, so a huge response stops no small one.
 

@@ -3,6 +3,24 @@
 spare_bytes    What may be lent for long? All pools must still be able to fill their shares.
 free_bytes     What is left for data that cannot wait? A pool's excess reduces only the overdraft.
 unused_bytes   Does another huge response fit? The excess counts in full.
+
+A grant lasts as long as its client takes. Without the reserve, one slow client would stop others while most of the
+memory is unused. The price is a higher peak, because a burst of fast clients borrows, too.
+
+    uploads, responses, lists, streams   each borrows up to two thirds of what the others leave
+    responses that cannot wait           get all of it, the unused shares of the pools, and the overdraft; an eighth of
+                                         the budget stays for small calls
+    new calls                            the same, but at most one budget
+    snapshot downloads                   32 MiB for each but the first; they wait if nothing is left
+    key index, a follower's entries      what exceeds their part of the plan is not lent
+    one oversized message in each pool   its size is not lent
+
+The overdraft is what the plan keeps for waiting logins, a child process and the value cache. Waiting logins, a snapshot
+download and the last two rows reduce it. While it is used up, only 4 MiB of logins may wait.
+
+When nothing is left, the member ends calls that cannot wait. A limit of 512 MiB has room for 200 concurrent
+transactions that each return another value of 1.5 MiB; one of 256 MiB for about 168 MiB of such responses. Responses
+with the same large value share its memory.
 """
 
 from __future__ import annotations

@@ -7,6 +7,9 @@ two requests in one read, a long head, header fields that change what the connec
 
 Clients send the same headers with each request, and many repeat whole requests. So parsed headers and requests are
 cached; the service may store its answer with a cached request.
+
+uvicorn and Starlette would take most of a v2 request's time. The price is this second parser, which accepts only
+unambiguous requests. Streams, browsers' requests and all requests under v2 authentication are not plain.
 """
 
 from __future__ import annotations

@@ -2,6 +2,13 @@
 
 nghttp2   our compiled binding, `_nghttp2`
 h2        the package `pure`, on the library h2, for installations without the binding
+
+Neither is grpcio, which cannot serve gRPC and HTTP/1.1 on one port as etcd does, and is far slower. The binding needs a
+C compiler, and we must enforce the limits that libnghttp2 lacks.
+
+h2 lets clients, tests and embedded members run wherever Python does. A call takes several times as much CPU there. It
+is a second code path, so the tests of the transport, the client's campaign and a part of tests/compat run on both.
+ETCDKIT_HTTP2=h2 or nghttp2 forces one.
 """
 
 from __future__ import annotations

@@ -11,6 +11,9 @@ Rules
   * Nothing is sent to unknown members. An unknown member that sends requests here with its URLs becomes a remote: a
     member that is behind can then get help from members that it does not know yet.
 
+Appends and proposals have a stream of their own, so heartbeats never wait behind bulk data. Without a stream, messages
+are posted one by one.
+
 Upstream: rafthttp/transport.go.
 """
 

@@ -1,6 +1,5 @@
-"""The sizes that follow from the memory budget, their sum, and the manual's tables of them."""
+"""The sizes that follow from the memory budget, their sum, and its table and picture."""
 
-from fractions import Fraction
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,7 @@ from etcdkit.transport.flow.reserve import Reserve
 from tools import draw_memory_plan
 
 MIB = 1 << 20
-DOCS = Path(__file__).parents[4] / "docs"
+SOURCE = Path(__file__).parents[4] / "src/etcdkit/base/host/memory_plan.py"
 
 
 @pytest.mark.parametrize("budget_bytes", [16 * MIB, 100_000_007, 128 * MIB, 8192 * MIB])
@@ -52,23 +51,9 @@ def test_the_picture_in_the_manual_is_current():
     assert draw_memory_plan.PICTURE.read_text() == draw_memory_plan.draw(), "run `python -m tools.draw_memory_plan`"
 
 
-def test_the_manual_has_the_sum_of_all_parts():
+def test_the_docstring_has_the_sum_of_all_parts():
     columns = [add_up(limit_mib) for limit_mib in (256, 512, 1024, 4096)]
-    rows = [" | ".join([name, *(f"{column[name] // MIB:,}" for column in columns)]) for name in columns[0]]
-    table = "".join(f"| {row} |\n" for row in rows)
+    rows = [f"{name:<38}" + "".join(f"{column[name] // MIB:>8,}" for column in columns) for name in columns[0]]
+    table = "".join(f"    {row}\n" for row in rows)
 
-    assert table in (DOCS / "internals/memory.md").read_text(), f"the rows should be:\n{table}"
-
-
-def test_the_manual_has_the_shares_of_the_plan():
-    manual = "".join(page.read_text() for page in DOCS.rglob("*.md"))
-    small, large = MemoryPlan(32 * MIB), MemoryPlan(8192 * MIB)
-    rows = [f"| `{pool}` | {size // (2 * MIB)}/16" for pool, size in small.pool_bytes.items()]
-    for text, name in [
-        ("applied Raft entries", "catchup_log_bytes"),
-        ("write buffers", "write_buffer_bytes"),
-    ]:
-        share = Fraction(getattr(small, name), small.budget_bytes)
-        rows.append(f"{text} | {share} | {getattr(large, name) // MIB} MiB |")
-
-    assert [row for row in rows if row not in manual] == []
+    assert table in SOURCE.read_text(), f"the rows should be:\n{table}"

@@ -8,6 +8,10 @@ Both versions hold the same committed content at the switch, so after a crash at
 current. If the write buffer fills up during the last round, or the disk runs short, the job fails and commits go on.
 
 The child is defragment_child.
+
+Holding commits for the whole copy would fill the write buffer, and then writes fail. A journal on disk needs no memory,
+and a process does not compete for the GIL. The price: writes during the job take disk space three times. The last
+round may take 30 s, or 2 s with a full write buffer.
 """
 
 from __future__ import annotations
