@@ -19,7 +19,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim models crash soak sizes slow-store large-cluster neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim models crash soak sizes slow-store large-cluster neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench sweep v2-compare proxy-compare newer round-trip robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
 
 LIST_TARGETS = awk -F ' *\#\# ' '/^\#\#\# / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* \#\# / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }'
 
@@ -178,6 +178,11 @@ bench: dev            ## etcdkit and upstream in turn, a table of ratios: about 
 	@! command -v go >/dev/null || tools/build_etcd.sh 3.7.4
 	@! command -v go >/dev/null || tools/build_benchmark.sh
 	.venv/bin/python -m benchmarks $(ARGS)
+
+sweep: dev            ## the CPU time of each feature beside the fastest peer: under ten minutes; ARGS="--only watch" for less
+	@tools/build_etcd.sh 3.7.4
+	@tools/build_etcd.sh 3.5.36
+	.venv/bin/python -m benchmarks.sweep $(ARGS)
 
 v2-compare: dev       ## the v2 API of etcdkit and upstream 3.4.23: the same 2,000 random requests, for each of ten seeds
 	@tools/clients.sh quick >/dev/null

@@ -25,6 +25,7 @@ Scenarios, which `catalogue` lists:
 
 Commands of their own:
 
+    sweep       the CPU time of each feature through each interface, at two sizes
     paired      a small difference between two builds, or the cost of a flag
     neighbours  a bystander beside fast, slow and hung clients
     key_tools   `etcdctl ls`, `export` and `import`

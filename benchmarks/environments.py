@@ -18,11 +18,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-FOLDER: Final = Path(__file__).resolve().parent.parent / ".clients"
+# Resolved, so that work trees can share it through a link.
+FOLDER: Final = (Path(__file__).resolve().parent.parent / ".clients").resolve()
 # A package index may be far away, and a busy machine takes minutes to install.
 INSTALL_SECONDS: Final = 540.0
 CLIENT_REQUIREMENTS: Final = {
     "aetcd": ("aetcd==1.0.0", "grpcio==1.86.1"),
+    "etcd-client-py": ("etcd-client-py==0.5.1",),
     "etcd3gw": ("etcd3gw==2.7.0",),
     # The newest of each that it still works with.
     "etcd3": ("etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.86.1"),

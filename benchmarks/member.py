@@ -133,7 +133,7 @@ class Member:
 
 @contextmanager
 def running_member(
-    contender: Contender, folder: Path, access: Access = OPEN, *, launcher: Sequence[str] = ()
+    contender: Program, folder: Path, access: Access = OPEN, *, launcher: Sequence[str] = ()
 ) -> Iterator[Member]:
     """Start a member with the data in `folder`, if there is any, and stop it cleanly at the end."""
     port, peer_port = free_port(), free_port()

@@ -1,0 +1,90 @@
+"""The command line of the sweep: `python -m benchmarks.sweep` or `make sweep`."""
+
+from __future__ import annotations
+
+import argparse
+import re
+import signal
+import sys
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+from benchmarks.__main__ import EXIT_FAILED, EXIT_INTERRUPTED, end_as_by_ctrl_c, positive
+from benchmarks.process import end_all
+from benchmarks.sweep import report
+from benchmarks.sweep.measure import Result, measure
+from benchmarks.sweep.row import Lab, Row
+from benchmarks.sweep.rows import TABLES
+from benchmarks.sweep.shapes import Shape, draw_shape
+
+TURNS_DEFAULT: Final = 3
+QUICK_SCALE: Final = 0.02
+
+
+def main(arguments: list[str]) -> int:
+    """Return the exit code: 0 if all answers were right, whatever their cost."""
+    options = parse(arguments)
+    tables = [[row for row in table if options.only.search(row.name)] for table in TABLES]
+    shape = draw_shape(options.seed)
+    if options.quick:
+        shape = replace(shape, scale=QUICK_SCALE)
+    signal.signal(signal.SIGTERM, end_as_by_ctrl_c)
+    print(f"{shape}\n\n{report.heading()}", flush=True)
+    results, begin = [], time.monotonic()
+    try:
+        for table in tables:
+            for result in measure_table(table, shape, options):
+                results.append(result)
+                print(report.row_line(result), flush=True)
+    except KeyboardInterrupt:
+        return EXIT_INTERRUPTED
+    finally:
+        end_all()
+    print("", *report.summary(results), f"It took {time.monotonic() - begin:.0f} s.", sep="\n")
+    return EXIT_FAILED if any(result.failure for result in results) else 0
+
+
+def measure_table(rows: Sequence[Row[Any]], shape: Shape, options: argparse.Namespace) -> Iterator[Result]:
+    with tempfile.TemporaryDirectory(prefix="sweep-", dir=options.dir) as folder, ExitStack() as stack:
+        lab = Lab(Path(folder), options.ours.absolute(), stack)
+        for row in rows:
+            yield measure(row, lab, shape, 1 if options.quick else options.turns)
+
+
+def parse(arguments: list[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.sweep", description="CPU time of each feature at two sizes, beside the fastest peer."
+    )
+    parser.add_argument("--seed", type=int, default=1, metavar="N", help="draws sizes and shapes; default 1")
+    parser.add_argument("--only", type=row_pattern, default="", metavar="PATTERN", help="a regular expression for rows")
+    parser.add_argument(
+        "--ours",
+        type=Path,
+        default=Path(sys.executable).parent,
+        metavar="FOLDER",
+        help="the folder with python, etcd, etcdctl and etcdutl of another installation",
+    )
+    parser.add_argument("--turns", type=positive, default=TURNS_DEFAULT, metavar="N", help="of each row; default 3")
+    parser.add_argument("--quick", action="store_true", help="one turn of a fiftieth: shows that it works, no more")
+    parser.add_argument("--dir", metavar="FOLDER", help="where to make the temporary folder; a real disk, not a tmpfs")
+    return parser.parse_args(arguments)
+
+
+def row_pattern(text: str) -> re.Pattern[str]:
+    try:
+        pattern = re.compile(text)
+    except re.error as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
+    names = [row.name for table in TABLES for row in table]
+    if not any(map(pattern.search, names)):
+        raise argparse.ArgumentTypeError(f"no row matches; there are: {', '.join(names)}")
+    return pattern
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

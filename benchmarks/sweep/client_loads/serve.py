@@ -1,0 +1,32 @@
+"""Runs the loads that standard input names, one on each line, and prints their CPU time and their results."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import json
+import sys
+import time
+from collections.abc import Awaitable, Callable
+from typing import Any, Final
+
+TASKS: Final = 50
+
+
+def serve(make_loads: Callable[[str], Any]) -> None:
+    with asyncio.Runner() as runner:
+        loads = make_loads(sys.argv[1])
+        for line in sys.stdin:
+            name, arguments = json.loads(line)
+            if not hasattr(loads, name) or name in getattr(loads, "lacking", ()):
+                print("null", flush=True)
+                continue
+            load = getattr(loads, name)
+            before = time.process_time()
+            result = runner.run(load(*arguments)) if inspect.iscoroutinefunction(load) else load(*arguments)
+            seconds = time.process_time() - before
+            print(json.dumps({"seconds": seconds, "result": result}), flush=True)
+
+
+async def in_tasks(load: Callable[[list[Any]], Awaitable[None]], items: list[Any]) -> None:
+    await asyncio.gather(*(load(items[task::TASKS]) for task in range(TASKS)))

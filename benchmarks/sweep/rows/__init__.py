@@ -1,0 +1,19 @@
+"""The rows of the sweep. Those of one table share their servers."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+from benchmarks.sweep.row import Row
+from benchmarks.sweep.rows import clients, etcdctl, etcdutl, leases, monitoring, reads, starts, watches, writes
+
+TABLES: Final[Sequence[Sequence[Row[Any]]]] = (
+    (*reads.ROWS, *monitoring.ROWS),
+    writes.ROWS,
+    watches.ROWS,
+    leases.ROWS,
+    etcdctl.ROWS,
+    (*etcdutl.ROWS, *starts.ROWS),
+    clients.ROWS,
+)

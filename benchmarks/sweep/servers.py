@@ -1,0 +1,63 @@
+"""Starts the members that rows measure. Rows of one interface share them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from benchmarks.access import OPEN, Access
+from benchmarks.member import REPOSITORY, Build, check_executable, running_member
+from benchmarks.sweep.calls import Grpc, Http
+from benchmarks.sweep.row import OURS, Case
+
+
+@dataclass(frozen=True, slots=True)
+class Server:
+    address: str
+    cpu_seconds: Callable[[], float]
+    access: Access = OPEN
+
+    def grpc(self, case: Case) -> Grpc:
+        """Return a connection that lasts until the end of the row."""
+        return case.stack.enter_context(closing(Grpc(self.address, self.access)))
+
+    def http(self, case: Case) -> Http:
+        return case.stack.enter_context(closing(Http(self.address)))
+
+
+def find_program(case: Case, name: str) -> Path:
+    path = (case.lab.ours if case.side == OURS else REPOSITORY / ".reference" / case.side) / name
+    check_executable(path)
+    return path
+
+
+@contextmanager
+def new_member(case: Case, access: Access = OPEN, folder: Path | None = None) -> Iterator[Server]:
+    with running_member(Build(find_program(case, "etcd")), folder or case.lab.new_folder(), access) as member:
+        yield Server(member.address, member.cpu_seconds, access)
+
+
+@contextmanager
+def new_filled(case: Case, access: Access = OPEN, folder: Path | None = None) -> Iterator[Server]:
+    with new_member(case, access, folder) as server:
+        with closing(Grpc(server.address, access)) as grpc:
+            grpc.fill(case.stored, case.shape.txn_puts)
+        yield server
+
+
+def filled(case: Case) -> Server:
+    """Return a member with `case.stored`, for rows that write nothing."""
+    return case.lab.share(("filled", case.side, case.size), lambda: new_filled(case))
+
+
+def writable(case: Case) -> Server:
+    """Return a member for rows that write below `case.prefix`."""
+    case.lab.has_written = True
+    return case.lab.share(("writable", case.side, case.is_large), lambda: new_member(case))
+
+
+def of_ours(case: Case) -> Case:
+    """All sides of a client or a proxy talk to the same member."""
+    return replace(case, side=OURS)
