@@ -4,7 +4,7 @@
 
     row         what a row is, and what it is given
     shapes      keys and values, drawn from the seed
-    servers     the members and proxies that rows measure
+    servers     the members that rows measure
     programs    whole processes that rows measure
     libraries   the Python clients that rows measure; `client_loads` runs in their interpreters
     calls       gRPC and HTTP requests

@@ -10,11 +10,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Any, Final
 
-from benchmarks.environments import python_with_client
 from benchmarks.process import BenchError, end_process, start_process
 from benchmarks.sweep.programs import deadline
 from benchmarks.sweep.row import OURS, Case, Lacking
-from benchmarks.sweep.servers import Server
+from benchmarks.sweep.servers import Server, find_python
 
 LOADS: Final = Path(__file__).with_name("client_loads")
 
@@ -44,10 +43,6 @@ class Library:
             raise Lacking
         self._seconds += answer["seconds"]
         return answer["result"]
-
-
-def find_python(case: Case) -> str:
-    return str(case.lab.ours / "python") if case.side == OURS else python_with_client(case.side)
 
 
 @contextmanager

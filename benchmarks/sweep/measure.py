@@ -5,7 +5,8 @@ from __future__ import annotations
 import statistics
 import time
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from http.client import HTTPException
 from typing import Any, Final
 
 from benchmarks.process import BenchError
@@ -18,8 +19,8 @@ FACTOR: Final = 10
 COMMIT_SECONDS: Final = 1.15
 # The kernel may count a running thread's time only when that thread sleeps.
 SETTLE_SECONDS: Final = 0.002
-# The difference of two whole processes is not more exact than this.
-COMMAND_SECONDS_MIN: Final = 0.002
+# The difference of two whole processes is not more exact than this share of one.
+COMMAND_PRECISION: Final = 0.03
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -31,75 +32,82 @@ class Result:
     failure: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class _Turn:
+    case: Case
+    target: Measured
+    action: Action
+
+
 @dataclass(slots=True)
 class _Series:
     """The turns of one side at one size."""
 
-    turns: list[tuple[Measured, Action]]
+    turns: list[_Turn]
     seconds: list[float] = field(default_factory=list)
 
 
 def measure(row: Row[Any], lab: Lab, shape: Shape, turns: int) -> Result:
     small = max(round(row.size * shape.scale), 2)
     sizes = (small, small * FACTOR)
-    all_sizes = (*sizes, 1) if row.cost is Cost.COMMAND else sizes
+    series: dict[tuple[str, int], _Series] = {}
     try:
         with ExitStack() as stack:
-            series: dict[tuple[str, int], _Series] = {}
+            first = Case(
+                lab=lab, row_name=row.name, side=OURS, shape=shape, size=0, is_large=False, prefix=b"", stack=stack
+            )
             for side in (OURS, *row.peers):
                 with suppress(Lacking):
-                    for size in all_sizes:
-                        cases = [
-                            Case(
-                                lab=lab,
-                                side=side,
-                                shape=shape,
-                                size=size,
-                                is_large=size > small,
-                                prefix=f"/{row.name}/{side}/{size}/{turn}/".encode(),
-                                stack=stack,
-                            )
-                            for turn in range(turns + 1)
-                        ]
-                        series[side, size] = _prepare(row, cases)
+                    for size in (*sizes, 1) if row.cost is Cost.COMMAND else sizes:
+                        case = replace(first, side=side, size=size, is_large=size > small)
+                        series[side, size] = _Series([_prepare(row, case, number) for number in range(turns + 1)])
             _take_turns(row, lab, list(series.values()), turns)
-    except (BenchError, EtcdError, OSError) as error:
+    except (BenchError, EtcdError, OSError, HTTPException) as error:
         return Result(row=row, sizes=sizes, failure=str(error) or repr(error))
     sides = dict.fromkeys(side for side, _ in series)
     seconds = {side: (_cost(row, series, side, sizes[0]), _cost(row, series, side, sizes[1])) for side in sides}
     return Result(row=row, sizes=sizes, seconds=seconds)
 
 
-def _prepare(row: Row[Any], cases: list[Case]) -> _Series:
-    """Prepare all turns, and run the first one as a warm-up."""
-    turns = []
-    for case in cases:
-        target = row.target(case)
-        turns.append((target, row.prepare(target, case)))
-    turns.pop(0)[1]()
-    return _Series(turns)
+def _prepare(row: Row[Any], case: Case, number: int) -> _Turn:
+    """Turn 0 is the warm-up, and runs at once."""
+    case = replace(case, prefix=f"/{row.name}/{case.side}/{case.size}/{number}/".encode(), endings=[])
+    target = row.target(case)
+    turn = _Turn(case, target, row.prepare(target, case))
+    if number == 0:
+        turn.action()
+    return turn
 
 
 def _take_turns(row: Row[Any], lab: Lab, series: list[_Series], turns: int) -> None:
+    _end([one.turns.pop(0) for one in series])
     if row.cost is Cost.WRITES or (row.cost is Cost.TURN and lab.has_written):
         time.sleep(COMMIT_SECONDS)
         lab.has_written = False
-    begun = [one.turns[0][0].cpu_seconds() for one in series]
-    for turn in range(turns):
+    begun = [one.turns[0].target.cpu_seconds() for one in series]
+    for number in range(turns):
         for one in series:
-            target, action = one.turns[turn]
-            before = target.cpu_seconds()
-            action()
+            turn = one.turns[number]
+            before = turn.target.cpu_seconds()
+            turn.action()
             time.sleep(SETTLE_SECONDS)
-            one.seconds.append(target.cpu_seconds() - before)
+            one.seconds.append(turn.target.cpu_seconds() - before)
+    _end([turn for one in series for turn in one.turns])
     if row.cost is Cost.WRITES:
         time.sleep(COMMIT_SECONDS)
         for one, before in zip(series, begun, strict=True):
-            one.seconds = [(one.turns[0][0].cpu_seconds() - before) / turns]
+            one.seconds = [(one.turns[0].target.cpu_seconds() - before) / turns]
+
+
+def _end(turns: list[_Turn]) -> None:
+    for turn in turns:
+        for ending in turn.case.endings:
+            ending()
 
 
 def _cost(row: Row[Any], series: dict[tuple[str, int], _Series], side: str, size: int) -> float:
     seconds = series[side, size].seconds
     if row.cost is Cost.COMMAND:
-        return max(min(seconds) - min(series[side, 1].seconds), COMMAND_SECONDS_MIN)
+        start = min(series[side, 1].seconds)
+        return max(min(seconds) - start, start * COMMAND_PRECISION)
     return min(seconds) if row.cost is Cost.START else statistics.median(seconds)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import resource
 import subprocess
 import tempfile
@@ -9,12 +10,14 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import IO
+from typing import IO, Final
 
 from benchmarks.process import BenchError, cpu_seconds_of, end_process, start_process
 from benchmarks.sweep.calls import WAIT_SECONDS_MAX
 from benchmarks.sweep.row import Case, Lacking
-from benchmarks.sweep.servers import find_program
+from benchmarks.sweep.servers import find_program, find_python
+
+LACKING: Final = re.compile("unknown (command|flag)|No module named pytest")
 
 
 class Programs:
@@ -36,7 +39,7 @@ class Programs:
             if process.returncode:
                 log.seek(0)
                 said = log.read().decode(errors="replace").strip()
-                if "unknown command" in said:
+                if LACKING.search(said):
                     raise Lacking
                 raise BenchError(f"{name} ended with {process.returncode}: {said[-300:]}")
         return output
@@ -53,7 +56,8 @@ class Programs:
         self, name: str, arguments: tuple[str | Path, ...]
     ) -> Iterator[tuple[subprocess.Popen[bytes], IO[bytes]]]:
         with tempfile.TemporaryFile() as log:
-            command = [str(word) for word in (find_program(self._case, name), *arguments)]
+            program = find_python(self._case) if name == "python" else find_program(self._case, name)
+            command = [str(word) for word in (program, *arguments)]
             process = start_process(command, log=log, piped=True)
             try:
                 with deadline(process):

@@ -20,7 +20,7 @@ def heading() -> str:
 
 
 def row_line(result: Result) -> str:
-    start = (result.row.name, f"{result.sizes[1]:,} {result.row.unit}")
+    start = (result.row.name, f"{result.sizes[1]:,} {result.row.unit}" if result.row.unit else "")
     if result.failure:
         return _line((*start, "failed", "", "", "", ""))
     if OURS not in result.seconds:

@@ -6,7 +6,7 @@ import enum
 import tempfile
 from collections.abc import Callable, Hashable, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Generic, Protocol, TypeVar, cast
 
@@ -75,12 +75,15 @@ class Case:
     """One turn of one side at one size."""
 
     lab: Lab
+    row_name: str
     side: str  # OURS, or the name of a peer
     shape: Shape
     size: int
     is_large: bool
     prefix: bytes  # no other turn writes below it
     stack: ExitStack  # closed at the end of the row
+    # Waits for what the turn has set off. They run after the last turn, so that all turns wait at the same time.
+    endings: list[Action] = field(default_factory=list)
 
     @property
     def stored(self) -> Sequence[Pair]:

@@ -6,13 +6,35 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from benchmarks.sweep.row import Row
-from benchmarks.sweep.rows import clients, etcdctl, etcdutl, leases, monitoring, reads, starts, watches, writes
+from benchmarks.sweep.rows import (
+    clients,
+    cluster,
+    dashboard,
+    etcdctl,
+    etcdutl,
+    gateway,
+    leases,
+    monitoring,
+    proxies,
+    reads,
+    secured,
+    starts,
+    v2,
+    watches,
+    writes,
+)
 
 TABLES: Final[Sequence[Sequence[Row[Any]]]] = (
     (*reads.ROWS, *monitoring.ROWS),
     writes.ROWS,
     watches.ROWS,
     leases.ROWS,
+    secured.ROWS,
+    cluster.ROWS,
+    gateway.ROWS,
+    v2.ROWS,
+    proxies.ROWS,
+    dashboard.ROWS,
     etcdctl.ROWS,
     (*etcdutl.ROWS, *starts.ROWS),
     clients.ROWS,

@@ -8,13 +8,22 @@ from typing import Any, Final
 
 from benchmarks.sweep.calls import pairs_of
 from benchmarks.sweep.libraries import Library, new_library
-from benchmarks.sweep.row import NO_PEER, Action, Case, Row, expect, repeated
+from benchmarks.sweep.programs import Programs
+from benchmarks.sweep.row import NO_PEER, OURS, Action, Case, Cost, Row, expect, repeated
 from benchmarks.sweep.rows.reads import GETS, KEYS, some_stored
 from benchmarks.sweep.servers import Server, filled, of_ours, writable
 from benchmarks.sweep.shapes import STORED
 
 PEERS: Final = ("aetcd", "etcd3", "etcd-client-py")
+MODULES: Final = {OURS: "etcdkit", "aetcd": "aetcd", "etcd-client-py": "etcd_client"}
 LISTS: Final = 3
+FIXTURE_TEST: Final = """
+import pytest
+
+@pytest.mark.parametrize("number", range({count}))
+def test_it(etcd, number):
+    assert etcd.put_new("key", "value")
+"""
 
 
 def library(case: Case, ours: str, member: Callable[[Case], Server]) -> Library:
@@ -50,6 +59,19 @@ def recipe(client: Library, case: Case, load: str) -> Action:
     return lambda: expect("count", client.run(load, case.prefix, case.size), case.size)
 
 
+def import_client(programs: Programs, case: Case) -> Action:
+    code = f"from {MODULES[case.side]} import Client; print(Client.__name__)"
+    return lambda: expect("output", programs.run("python", "-c", code), b"Client\n")
+
+
+def fixture(programs: Programs, case: Case) -> Action:
+    """The CPU time includes that of the member which the fixture starts."""
+    folder = case.lab.new_folder()
+    (folder / "test_it.py").write_text(FIXTURE_TEST.format(count=case.size))
+    command = ("python", "-m", "pytest", "-q", f"--rootdir={folder}", f"--basetemp={folder / 'temp'}", folder)
+    return lambda: expect("presence of the total", b"%d passed" % case.size in programs.run(*command), True)
+
+
 def _rows(name: str, ours: str) -> Iterator[Row[Any]]:
     reader, writer = (partial(library, ours=ours, member=member) for member in (filled, writable))
     yield Row(f"{name}-get", KEYS, "keys", reader, get, peers=PEERS)
@@ -71,4 +93,9 @@ def _rows(name: str, ours: str) -> Iterator[Row[Any]]:
         yield Row(f"{name}-{load}".replace("_", "-"), size, unit, writer, partial(recipe, load=load), peers=peers)
 
 
-ROWS: Final = (*_rows("client", "ours_sync"), *_rows("async", "ours_async"))
+ROWS: Final = (
+    *_rows("client", "ours_sync"),
+    *_rows("async", "ours_async"),
+    Row("client-fixture", 30, "tests", Programs, fixture, Cost.COMMAND, NO_PEER),
+    Row("start-client-import", 1, "", Programs, import_client, Cost.START, ("aetcd", "etcd-client-py")),
+)

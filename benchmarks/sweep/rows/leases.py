@@ -11,6 +11,9 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb import v3election_pb2, v3lock_pb2
 
 POLL_SECONDS: Final = 0.001
+EXPIRY_POLL_SECONDS: Final = 0.2
+# Members raise a shorter one to this.
+SHORT_TTL_SECONDS: Final = 2
 
 
 def grant_and_revoke(server: Server, case: Case) -> Action:
@@ -63,6 +66,17 @@ def revoke_keys(server: Server, case: Case) -> Action:
     return action
 
 
+def expire(server: Server, case: Case) -> Action:
+    grpc = server.grpc(case)
+
+    def action() -> None:
+        leased = zip(case.fresh, grpc.grant(case.size, SHORT_TTL_SECONDS), strict=True)
+        grpc.call_all("KV/Put", [pb.PutRequest(key=key, value=value, lease=lease) for (key, value), lease in leased])
+        case.endings.append(lambda: wait_for_count(grpc, case.prefix, 0, EXPIRY_POLL_SECONDS))
+
+    return action
+
+
 def lock(server: Server, case: Case) -> Action:
     grpc = server.grpc(case)
     name, leases = case.prefix + b"lock", grpc.grant(case.size)
@@ -102,6 +116,7 @@ ROWS: Final = (
     Row("grpc-lease-keep-alive", 100, "leases", writable, keep_alive),
     Row("grpc-lease-keys", 1_000, "keys", writable, list_keys),
     Row("grpc-lease-revoke-keys", 1_000, "keys", writable, revoke_keys, Cost.WRITES),
+    Row("grpc-lease-expiry", 50, "leases", writable, expire, Cost.WRITES),
     Row("grpc-lock", 5, "waiters", writable, lock, Cost.WRITES),
     Row("grpc-campaign", 5, "waiters", writable, campaign, Cost.WRITES),
 )

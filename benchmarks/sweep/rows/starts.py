@@ -14,8 +14,7 @@ from benchmarks.process import BenchError
 from benchmarks.sweep.calls import Grpc
 from benchmarks.sweep.programs import Programs
 from benchmarks.sweep.row import Action, Case, Cost, Row, expect
-from benchmarks.sweep.rows.etcdutl import KEYS, find_snapshot, restore_into
-from benchmarks.sweep.servers import new_filled
+from benchmarks.sweep.rows.etcdutl import KEYS, find_data, find_snapshot, restore_into
 from benchmarks.sweep.shapes import STORED
 from etcdkit.base.errors import EtcdError
 from etcdkit.throwaway.ports import free_port
@@ -35,17 +34,6 @@ def start(programs: Programs, folder: Path, keys: int) -> None:
                 return
             time.sleep(HEALTH_PAUSE_SECONDS)
         raise BenchError(f"the member ended with {process.returncode}")
-
-
-def find_data(case: Case) -> Path:
-    """Return the folder of a stopped member with `case.stored`."""
-
-    def write() -> Path:
-        folder = case.lab.new_folder()
-        with new_filled(case, folder=folder):
-            return folder
-
-    return case.lab.remember(("data", case.side, case.size), write)
 
 
 def first(programs: Programs, case: Case) -> Action:
@@ -71,6 +59,6 @@ def restored(programs: Programs, case: Case) -> Action:
 ROWS: Final = (
     Row("member-start-restored", KEYS, "keys", Programs, restored, Cost.COMMAND),
     Row("member-restart", KEYS, "keys", Programs, again, Cost.COMMAND),
-    Row("start-member", 1, "(no keys)", Programs, first, Cost.START),
+    Row("start-member", 1, "", Programs, first, Cost.START),
     Row("start-member-again", 1, "keys", Programs, again, Cost.START),
 )

@@ -13,6 +13,7 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
 
 FAN_OUT_PUTS: Final = 10
+WATCHED_PUTS: Final = 200
 WATCHERS_PER_STREAM: Final = 10
 
 
@@ -78,11 +79,25 @@ def fan_out(server: Server, case: Case) -> Action:
     return action
 
 
+def among_many(server: Server, case: Case) -> Action:
+    """Each put concerns one of the watchers."""
+    grpc, pairs = server.grpc(case), case.fresh
+    stream = open_watches(server.grpc(case), [key for key, _ in pairs])
+
+    def action() -> None:
+        grpc.call_all("KV/Put", [pb.PutRequest(key=key, value=value) for key, value in pairs[:WATCHED_PUTS]])
+        expected = sorted(pairs[:WATCHED_PUTS])
+        expect("events", sorted(read_events(stream, len(expected))), expected)
+
+    return action
+
+
 ROWS: Final = (
     Row("grpc-watch-catch-up", 1_000, "events", filled, catch_up),
     Row("grpc-watch-catch-up-prev", 1_000, "events", filled, partial(catch_up, prev_kv=True)),
-    Row("grpc-watch-catch-up-folder", 1_000, "revised keys", filled, partial(catch_up, folder=b"f00/")),
+    Row("grpc-watch-catch-up-folder", 1_000, "keys", filled, partial(catch_up, folder=b"f00/")),
     Row("grpc-watch-live", 50, "events", writable, live, Cost.WRITES),
     Row("grpc-watch-fan-out", 100, "watchers", writable, fan_out, Cost.WRITES),
+    Row("grpc-watch-among-many", 300, "watchers", writable, among_many, Cost.WRITES),
     Row("grpc-watch-create", 1_000, "watchers", writable, create, Cost.WRITES),
 )

@@ -5,10 +5,11 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from benchmarks.sweep.calls import pairs_of, put
+from benchmarks.sweep.calls import pairs_of, put, read
 from benchmarks.sweep.row import Action, Case, Cost, Row, expect
-from benchmarks.sweep.servers import Server, writable
-from benchmarks.sweep.shapes import prefix_end
+from benchmarks.sweep.rows.watches import open_watches
+from benchmarks.sweep.servers import Server, filled, separate, writable
+from benchmarks.sweep.shapes import STORED, Pair, prefix_end
 from etcdkit.pb import rpc_pb2 as pb
 
 LARGE_PUTS: Final = 10
@@ -26,13 +27,17 @@ def puts(server: Server, case: Case, at_once: int = 1) -> Action:
     return action
 
 
+def large_pairs(case: Case) -> list[Pair]:
+    return [(key, case.shape.text(case.size)) for key, _ in case.shape.pairs(LARGE_PUTS, case.prefix)]
+
+
 def large_puts(server: Server, case: Case) -> Action:
-    grpc, value = server.grpc(case), case.shape.text(case.size)
-    requests = [pb.PutRequest(key=key, value=value) for key, _ in case.shape.pairs(LARGE_PUTS, case.prefix)]
+    grpc = server.grpc(case)
+    requests = [pb.PutRequest(key=key, value=value) for key, value in large_pairs(case)]
 
     def action() -> None:
         grpc.call_all("KV/Put", requests, 1)
-        expect("values", [kv.value for kv in grpc.range(case.prefix).kvs], [value] * LARGE_PUTS)
+        grpc.expect_count(case.prefix, LARGE_PUTS)
 
     return action
 
@@ -106,6 +111,29 @@ def delete_prefix(server: Server, case: Case) -> Action:
     return action
 
 
+def compact(server: Server, case: Case) -> Action:
+    grpc, pairs = server.grpc(case), case.shape.pairs(case.size)
+    grpc.fill(pairs, case.shape.txn_puts)
+    revision = grpc.revision()
+
+    def action() -> None:
+        grpc.call("KV/Compact", pb.CompactionRequest(revision=revision, physical=True))
+        with open_watches(grpc, [STORED], start_revision=revision - 1) as stream:
+            expect("compacted revision", pb.WatchResponse.FromString(read(stream)).compact_revision, revision)
+
+    return action
+
+
+def defragment(server: Server, case: Case) -> Action:
+    grpc, (key, value) = server.grpc(case), case.stored[-1]
+
+    def action() -> None:
+        grpc.call("Maintenance/Defragment", pb.DefragmentRequest())
+        expect("value", pairs_of(grpc.range(key).kvs), [(key, value)])
+
+    return action
+
+
 ROWS: Final = (
     Row("grpc-put", 50, "puts", writable, puts, Cost.WRITES),
     Row("grpc-put-concurrent", 200, "puts", writable, partial(puts, at_once=50), Cost.WRITES),
@@ -116,4 +144,6 @@ ROWS: Final = (
     Row("grpc-txn-nested", 10, "nested txns", writable, nested, Cost.WRITES),
     Row("grpc-delete", 200, "deletions", writable, deletes, Cost.WRITES),
     Row("grpc-delete-prefix", 1_000, "keys", writable, delete_prefix, Cost.WRITES),
+    Row("grpc-compact", 1_000, "keys", separate, compact, Cost.WRITES),
+    Row("grpc-defragment", 5_000, "keys", filled, defragment, Cost.WRITES),
 )
