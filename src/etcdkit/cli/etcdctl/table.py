@@ -96,13 +96,62 @@ $ put -- <key> <value>
 
 Without a value on the command line it is read from standard input:
 
-$ cat file | put <key>"""
+$ cat file | put <key>
+
+It takes one value, also in `txn`: put a value with spaces in quotes.
+
+--ttl grants a lease for this key alone, so it excludes --lease and --ignore-lease. A later put without
+any of the three makes the key permanent. If the put is refused, its lease is revoked. If the outcome
+is unknown, or the key is written again, the lease is left to expire. So for a key that you write
+often, grant one lease and renew it."""
+
+DEL_DETAILS: Final = """With range_end, it deletes all keys from key up to, but without, range_end. If standard
+input, output and error are all a terminal, it shows their count and asks first, also in `txn`. Without
+an answer it fails after 30 seconds, except on Windows. --range turns the question off."""
 
 LOCK_DETAILS: Final = """The lock is released when the command ends, and its exit code is passed on. The command gets
-ETCD_LOCK_KEY and ETCD_LOCK_REV, the key and the revision of the lock. If the lock is lost, the command
-and its children get SIGTERM, then SIGKILL. After '--' it may have options:
+ETCD_LOCK_KEY and ETCD_LOCK_REV, the lock's key and its fencing token. After '--' it may have options:
 
-$ lock <lockname> -- <exec-command> -x"""
+$ lock <lockname> -- <exec-command> -x
+
+The lock is lost when its key is gone, or when the last acknowledged renewal has run out (--ttl). Then
+the command and its children get SIGTERM, and SIGKILL a second later, and etcdctl exits with 1. The next
+holder may already run by then, so let the resource check the token. Outside of Linux, or on a Python
+without ctypes, a process whose parent has ended is not stopped."""
+
+ENDPOINT_DETAILS: Final = """With --cluster, these commands and `defrag` ask the URLs that the members advertise. They
+fail if only other members answer at a member's URLs, as can happen with 0.0.0.0 or a load balancer.
+Then pass each member's own address in --endpoints, without --cluster.
+
+A learner is healthy if it applies a new entry within the timeout. `hashkv` and `defrag` skip learners."""
+
+OPTIONS_DETAILS: Final = """The endpoints are dialled 0.25 s apart, and the first that responds is used. ":2379" means
+localhost, and an endpoint without a port is skipped. If --discovery-srv finds no usable record,
+--endpoints is needed. Names from DNS are printed without their trailing dot.
+
+Only API 2 reads ETCDCTL_ENDPOINT and ETCDCTL_PEERS. If one of them names another server, API 3 refuses
+to use its default, 127.0.0.1:2379.
+
+--debug also prints a traceback for an unexpected error."""
+
+VERSION_DETAILS: Final = """It prints the version whose output etcdctl and etcdutl follow: 3.5, or ETCDCTL_BEHAVE_AS.
+
+From 3.6 on:
+  `endpoint status` adds the storage version, the space in use, the quota and the downgrade.
+  `endpoint hashkv` adds the hash's revision, `defrag` its duration, `snapshot save` the storage version.
+  `snapshot status` adds the storage version, and counts the keys that exist instead of all records.
+  In a script, `del KEY END` warns and waits 2 seconds, also in `txn`, unless it has --range.
+  -w fields leaves out a header's revision if it is 0, and follows --hex for IDs.
+  `member list -w json --hex` writes clientURLs instead of clientURLS.
+  `member add --learner` says "as learner".
+From 3.7 on:
+  Tables are drawn with box characters, and cells are not wrapped.
+  --hex applies to the JSON of all member commands.
+  The default of etcdutl's --timeout is 10 seconds.
+
+Help, logs, etcdkit's own commands and ETCDCTL_API=2 do not change. Commands that 3.6 has removed keep
+working. Upstream's etcdctl ignores the variable, with a warning."""
+
 
 ELECT_DETAILS: Final = """Waits until it is elected, prints its key and its proposal, and leads until interrupted."""
 
@@ -113,6 +162,14 @@ contains a secret: whoever knows it may do what the user may do.
 Unlike a member's own dashboard, it finds a split brain among its endpoints: each refresh commits one
 request at each. If they stop answering, it goes on with another voter. With --cert, the views of a
 restricted user need the package cryptography."""
+
+USAGE_DETAILS: Final = r"""etcd has no API for sizes, so this reads every value, and needs permission for the whole
+prefix. It reads pages of up to 128 keys at one revision, and fails if that revision is compacted.
+--command-timeout applies to each page. -w takes table and json.
+
+Sizes are of keys and values, without the store's overhead. Names are escaped, also in JSON: \xff, \n,
+and \x20 for a space. If the total is far below the database's size, the rest is history or free
+pages. `etcdutl snapshot usage` measures the history."""
 
 TOP_DETAILS: Final = """Above 100 requests per second, the member samples, and the heading says "about". Requests and
 responses of 32 KiB or more are counted exactly. -w json prints totals and `seconds` instead of rates.
@@ -143,8 +200,31 @@ cacert = "staging-ca.pem"
 user = "app"
 password-file = "staging-password"
 
-Relative paths start at the file. Flags override the context. --context overrides the connection's ETCDCTL_
-variables; beside ETCDCTL_CONTEXT, those for servers, credentials and TLS are an error."""
+The file:
+  It is read only if a context is named. It may have 1 MiB, and a name in it 16 dots.
+  A context needs `endpoints` or `discovery-srv`. The first line of `password-file` is the password.
+  `insecure-skip-tls-verify = true` also turns TLS on.
+  Relative paths start in the file's folder, also if the file is a symbolic link. ~ is your home.
+  If other users can read a password or token, each use warns. Windows is not checked.
+
+Variables:
+  --context overrides ETCDCTL_CONTEXT, and with a warning the variables for servers, credentials and TLS.
+  Beside ETCDCTL_CONTEXT, these are an error. Those for times and sizes are ignored with a warning.
+  Those of --write-out, --hex and --debug always count.
+
+Flags:
+  A flag overrides its key. --user and --password also drop the context's password and token, --cert
+  its key, and --cacert its `insecure-skip-tls-verify`.
+  --endpoints and --discovery-srv replace the context's servers, but keep its credentials. Use them
+  only for members of the same cluster.
+
+Programs under `lock`, `watch` and --after-save:
+  They inherit --context as ETCDCTL_CONTEXT. The command fails if they would also inherit a variable for
+  servers, credentials or TLS, or if its flags name servers that the context does not.
+  An etcdctl among them ignores that context if its own flags name other servers, so these get no
+  password. ETCDKIT_INHERITED_CONTEXT tells it that you did not export the context yourself.
+
+The destination of `make-mirror` gets no credentials from a context. ETCDCTL_API=2 refuses a context."""
 
 CONTEXT: Final = Command(
     "context",
@@ -195,6 +275,7 @@ ENDPOINT: Final = Command(
     "endpoint",
     "<subcommand>",
     "Ask single members",
+    details=ENDPOINT_DETAILS,
     flags=(CLUSTER_FLAG,),
     children=(
         Command(
@@ -301,7 +382,14 @@ ROOT: Final = Command(
             flags=(*PUT_FLAGS, TTL_FLAG),
             module="put",
         ),
-        Command("del", "[options] <key> [range_end]", "Deletes a key or a range", flags=DEL_FLAGS, module="delete"),
+        Command(
+            "del",
+            "[options] <key> [range_end]",
+            "Deletes a key or a range",
+            details=DEL_DETAILS,
+            flags=DEL_FLAGS,
+            module="delete",
+        ),
         Command(
             "txn",
             "[options]",
@@ -337,7 +425,7 @@ ROOT: Final = Command(
             flags=WATCH_FLAGS,
             module="watch",
         ),
-        Command("version", "", "Prints the version", module="common.version"),
+        Command("version", "", "Prints the version", details=VERSION_DETAILS, module="common.version"),
         LEASE,
         MEMBER,
         SNAPSHOT,
@@ -364,7 +452,7 @@ ROOT: Final = Command(
         CHECK,
         completion_command("etcdctl"),
         DOWNGRADE,
-        Command("options", "", "Lists the flags that every command takes", module="options"),
+        Command("options", "", "Lists the flags that every command takes", details=OPTIONS_DETAILS, module="options"),
         *KEY_COMMANDS,
         CONTEXT,
         DOCTOR,
@@ -380,7 +468,7 @@ ROOT: Final = Command(
             "usage",
             "[options] [prefix]",
             "Shows storage usage by prefix",
-            details="It reads all values below the prefix, at one revision. Sizes are of keys and values together.",
+            details=USAGE_DETAILS,
             flags=USAGE_FLAGS,
             module="usage",
             is_addition=True,

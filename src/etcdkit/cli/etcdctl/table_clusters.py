@@ -7,11 +7,38 @@ from typing import Final
 from etcdkit.cli.common.flags import BOOL, INT, STRING, STRINGS, UINT, CommandFlag
 from etcdkit.cli.common.tree import Command
 
+MIRROR_DETAILS: Final = """It copies all keys, and then their changes until it is interrupted. Every 30 seconds, it
+prints the number of keys written. The destination is one endpoint, and only the flags --dest-* apply
+to it. Each revision is written as one transaction, in order. Leases are not copied.
+
+It refuses to start if the destination has keys below its prefix that the source lacks, such as those
+deleted while no mirror ran. --prune deletes them, but fails if the source has no keys below its prefix.
+--keep-extra keeps them, and needs no permission to read the destination.
+
+It survives restarts of members. It fails if the connection breaks during a write, or if the source
+compacts changes that are not copied yet. Then run it again with --prune.
+
+With --rev=N, keys that the source had just before or at N do not count as extra. Unlike in etcdctl 3.6,
+the keys keep their --prefix."""
+
+CHECK_DETAILS: Final = """Both commands delete their keys afterwards. At xl, the client needs a whole core, so run
+it on another machine.
+
+  --load   clients   perf: writes a second   datascale: keys of 1 KiB
+  s             50                     150                     10,000
+  m            200                   1,000                    100,000
+  l            500                   8,000                  1,000,000
+  xl         1,000                  15,000                  3,000,000"""
+
+PERF_DETAILS: Final = """To pass, the cluster must exceed 90% of the rate, with latencies of at most 0.5 s and
+a standard deviation of at most 0.1 s. Otherwise the exit code is 1. Ctrl-C ends the load early.
+`etcdctl help check` lists the loads."""
+
 MAKE_MIRROR: Final = Command(
     "make-mirror",
     "[options] <destination>",
     "Keeps a copy of keys in another cluster",
-    details="The destination is one endpoint. If it has keys that the source lacks, pass --prune or --keep-extra.",
+    details=MIRROR_DETAILS,
     flags=(
         CommandFlag("dest-cacert", STRING, "", "CA bundle (file) that the destination's certificate is verified with"),
         CommandFlag("dest-cert", STRING, "", "client certificate for the destination (file)"),
@@ -48,11 +75,13 @@ CHECK: Final = Command(
     "check",
     "<subcommand>",
     "Measure a cluster under load",
+    details=CHECK_DETAILS,
     children=(
         Command(
             "perf",
             "[options]",
             "Tells whether the cluster keeps up with a load of writes for a minute",
+            details=PERF_DETAILS,
             flags=_check_flags("/etcdctl-check-perf/"),
             module="check",
             function="run_perf",

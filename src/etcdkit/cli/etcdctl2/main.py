@@ -4,6 +4,15 @@
 
 Names cannot be shortened here. Help goes to standard output, even after an error.
 
+Exit codes: 0 success; 1 invalid arguments, or a failed command for members, users or roles; 2 no connection; 3 unknown
+command; 4 rejected by the cluster; 5 `cluster-health` found an unhealthy member.
+
+Output and exit codes match etcdctl 3.4.23, except for help, --version and these cases:
+  * `exec-watch KEY -- PROGRAM` always works. Debian's 3.4.23 needs a flag before the key.
+  * `cluster-health` gives up on a hung member after --total-timeout. Upstream waits for ever.
+  * `backup` keeps log entries that are not yet marked as committed, because they may have been acknowledged.
+  * `backup` preserves the results of `prevIndex` requests and the names of in-order keys. Upstream shifts them.
+
 Upstream: etcdctl/ctlv2/ctl.go and github.com/urfave/cli 1.22.
 """
 

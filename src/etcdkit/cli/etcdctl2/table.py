@@ -47,6 +47,14 @@ SET_DETAILS: Final = """A <value> that begins with '-' may look like a flag. Put
 
    $ set -- <key> <value>"""
 
+BACKUP_DETAILS: Final = """It copies the v2 keys, also of a running member. --with-v3 waits for the member to stop.
+   Instead of that flag, you can copy member/snap/db of the stopped member into the backup. Only etcdkit
+   can restore such a backup. Upstream can restore the others, from the version that wrote them up to 3.5.
+
+   A start with --force-new-cluster bumps the revision if the source had other voters. The copy of a single
+   member keeps its revision, and so may a copy that another program made. If the source had later writes,
+   revisions then repeat: use `etcdutl snapshot restore` instead."""
+
 # For commands without arguments the usage line ends with a space.
 NO_ARGUMENTS: Final = " "
 
@@ -154,6 +162,7 @@ BACKUP: Final = Command(
     "backup",
     NO_ARGUMENTS,
     "copy a data directory, without the members of its cluster",
+    details=BACKUP_DETAILS,
     flags=(
         CommandFlag("data-dir", STRING, "", "data directory to copy"),
         CommandFlag("wal-dir", STRING, "", "its log, where that is elsewhere"),

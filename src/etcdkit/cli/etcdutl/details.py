@@ -4,6 +4,24 @@ from __future__ import annotations
 
 from typing import Final
 
+ROOT_DETAILS: Final = """\
+etcdutl reads snapshots, and the data directories of etcdkit and of upstream etcd 3.5 to 3.7. If the
+member has a --wal-dir, pass it to the commands that have that flag.
+
+If a member has the store open, `defrag` waits, and other commands fail. With --timeout, `defrag`,
+`hashkv` and `migrate` wait that long, and then exit with 2.
+
+Commands refuse a directory that a start would refuse; only `snapshot restore` and `snapshot save` read
+more. `defrag` and `migrate` change no keys, so they accept an intact store beside any WAL. These two
+first upgrade the files of an old release. Commands that only read change nothing.
+
+A copy of member/snap/db can stand for a snapshot in `snapshot status`, `hashkv`, and with
+--skip-hash-check in `snapshot restore`. For that file in its data directory, a restore also reads the
+WAL, and the other commands warn if the WAL has later requests.
+
+If root runs a command on an existing directory, new files get that directory's owner. A rewritten db
+keeps its owner, also behind a symbolic link."""
+
 RESTORE_DETAILS: Final = """\
 The source is a snapshot, a directory of archives, or the data directory of a stopped member.
 Restore all members from one source, with one release: the cluster ID depends on the data, the
@@ -58,3 +76,23 @@ GET_DETAILS: Final = """\
 Secrets, ConfigMaps, Namespaces and Leases become manifests for `kubectl create -f -`, without
 managedFields. Other kinds, and objects with unknown fields, are marked NOT A MANIFEST, and show
 field numbers."""
+
+USAGE_DETAILS: Final = """\
+It is like `etcdctl usage`, but the columns OLD show what a compaction would remove. SHARE and the order
+of the rows include this history. It needs room in TMPDIR, after a crash for a copy of the store."""
+
+HASHKV_DETAILS: Final = """\
+It is the hash of `etcdctl endpoint hashkv`. After a crash, the log is replayed into a copy of the store
+in TMPDIR."""
+
+INSPECT_DETAILS: Final = """\
+It prints IDs, formats, the end of the log and the revision, also with -w json. It does not check a
+start's flags. The exit code is 0 also if a start would be refused."""
+
+EXPORT_DETAILS: Final = """\
+The export has the keys with their history, leases, users, alarms, members and v2 keys. It is the same
+member: never start it on both directories.
+
+Use --force-new-cluster before the export, not after it. On the export of a killed member that has had
+peers, upstream's flag can drop the writes of the last second. On upstream's own directory, that window
+is its batch interval of 100 ms."""

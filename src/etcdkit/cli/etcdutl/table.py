@@ -11,7 +11,7 @@ from etcdkit.cli.common.completion_command import completion_command
 from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, CommandFlag, FlagSet
 from etcdkit.cli.common.tree import Command
 from etcdkit.cli.common.usage_flags import USAGE_FLAGS
-from etcdkit.cli.etcdutl.details import GET_DETAILS, LS_DETAILS, RESTORE_DETAILS, SAVE_DETAILS, VERIFY_DETAILS
+from etcdkit.cli.etcdutl import details
 from etcdkit.cli.etcdutl.restore_flags import ACCEPT_LOSS, APPLY_UNCERTAIN, RESTORE_FLAGS, SKIP_HASH_CHECK
 
 GLOBAL_FLAGS: Final = (
@@ -35,7 +35,7 @@ ARCHIVE_COMMANDS: Final = (
         "verify",
         "<filename>...",
         "Verifies a snapshot: hash, pages, revisions, leases, users, roles",
-        details=VERIFY_DETAILS,
+        details=details.VERIFY_DETAILS,
         flags=(SKIP_HASH_CHECK,),
         module="archive",
         function="run_verify",
@@ -44,7 +44,7 @@ ARCHIVE_COMMANDS: Final = (
         "ls",
         "<filename> [prefix]",
         "Lists the keys in a snapshot, or the timelines in a directory of archives",
-        details=LS_DETAILS,
+        details=details.LS_DETAILS,
         flags=(
             REVISION_FLAG,
             CommandFlag("long", BOOL, "false", "before each key: revision, version, size of the value, lease", "l"),
@@ -56,7 +56,7 @@ ARCHIVE_COMMANDS: Final = (
         "get",
         "<filename> <key>",
         "Prints a value from a snapshot, decoding Kubernetes objects",
-        details=GET_DETAILS,
+        details=details.GET_DETAILS,
         flags=(REVISION_FLAG, CommandFlag("raw", BOOL, "false", "print the value as it is stored")),
         module="archive",
         function="run_get",
@@ -81,7 +81,7 @@ SNAPSHOT: Final = Command(
             "save",
             "<filename>",
             "Writes the keys of a stopped member to a file (`etcdctl snapshot save`: those of a running one)",
-            details=SAVE_DETAILS,
+            details=details.SAVE_DETAILS,
             flags=(ACCEPT_LOSS, APPLY_UNCERTAIN, DATA_DIR, WAL_DIR),
             module="snapshot",
             function="run_save",
@@ -90,7 +90,7 @@ SNAPSHOT: Final = Command(
             "restore",
             "<filename> --data-dir {output dir} [options]",
             "Makes a member's data directory from a snapshot, or from that of a stopped member",
-            details=RESTORE_DETAILS,
+            details=details.RESTORE_DETAILS,
             flags=(*RESTORE_FLAGS, *POINT_FLAGS),
             module="snapshot",
             function="run_restore",
@@ -106,6 +106,7 @@ SNAPSHOT: Final = Command(
             "usage",
             "<filename> [prefix] [options]",
             "Shows storage usage by prefix, including old revisions, of a snapshot or a stopped member",
+            details=details.USAGE_DETAILS,
             flags=(*USAGE_FLAGS, WAL_DIR),
             module="usage",
         ),
@@ -148,6 +149,7 @@ DIRECTORY_COMMANDS: Final = (
         "export-data-dir",
         "<new directory>",
         "Exports a stopped member's data directory for upstream etcd",
+        details=details.EXPORT_DETAILS,
         flags=(DATA_DIR, WAL_DIR),
         module="export_data_dir",
         required=("data-dir",),
@@ -156,6 +158,7 @@ DIRECTORY_COMMANDS: Final = (
         "hashkv",
         "<filename>",
         "Prints the hash of all keys in a snapshot file or a data directory",
+        details=details.HASHKV_DETAILS,
         flags=(CommandFlag("rev", INT, "0", "newest revision to hash; 0: all"), WAL_DIR),
         module="hashkv",
         argument_count=1,
@@ -164,6 +167,7 @@ DIRECTORY_COMMANDS: Final = (
         "inspect",
         "<data directory>",
         "Prints what a stopped member's data directory holds, and what a start would do",
+        details=details.INSPECT_DETAILS,
         flags=(WAL_DIR,),
         module="inspect",
         argument_count=1,
@@ -186,6 +190,7 @@ ROOT: Final = Command(
     "etcdutl",
     "",
     "Works on the files of etcd, without a server",
+    details=details.ROOT_DETAILS,
     children=(
         Command(
             "defrag",
