@@ -66,7 +66,6 @@ nav:
   - Concepts:
       - concepts/how-it-works.md
       - concepts/guarantees.md
-      - concepts/how-it-is-tested.md
   - Develop:
       - develop/python.md
       - develop/recipes.md
@@ -92,7 +91,6 @@ nav:
       - Units, alerts, container: repository/contrib/README.md
   - Operate:
       - operate/cluster.md
-      - operate/keys.md
       - operate/maintenance.md
       - operate/upgrading.md
       - operate/backup.md
@@ -105,9 +103,8 @@ nav:
       - reference/metrics.md
       - reference/cli.md
       - reference/commands.md
-      - reference/data-directory.md
-      - reference/connection-limits.md
-      - reference/dashboard-api.md
+      - reference/formats.md
+      - reference/differences.md
       - reference/benchmark-results.md
       - Python: reference/python.md
       - Changelog: repository/CHANGELOG.md

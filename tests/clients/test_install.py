@@ -10,12 +10,10 @@ import pytest
 from etcdkit.testing import EtcdServer
 from tests.clients.commands import run
 from tests.support.environments import uv_folder
-from tests.support.harness import clean_environment, start_etcd
+from tests.support.harness import start_etcd
 from tests.support.hosts.installation import PATIENT
 from tests.support.machine import go_etcd
-from tests.support.manual.console import type_commands
-from tests.support.manual.page_blocks import read_blocks
-from tests.support.manual.transcripts import is_like, read_commands
+from tests.support.manual.readme import check_examples
 from tests.support.reference import REPOSITORY
 
 pytestmark = [pytest.mark.slow(order=4), pytest.mark.needs("git")]
@@ -55,21 +53,14 @@ def install(installer, folder, source, project, *others):
     return python.parent
 
 
-@pytest.mark.needs("curl")
 @pytest.mark.parametrize("installer", ["pip", "uv"])
 def test_a_member_serves_the_readme_and_the_sample_project(installer, source, tmp_path):
     programs = install(installer, tmp_path, source, "etcdkit[server]", "pytest", "anyio")
 
-    blocks = [block for block in read_blocks() if block.place.endswith(" README.md: First requests")]
-    turns = [turn for block in blocks for turn in read_commands(block)]
-    assert {block.language for block in blocks} == {"console", "python"}
+    check_examples(programs, tmp_path / "readme")
     with start_etcd(tmp_path, binary=programs / "etcd") as member:
-        commands = [command.replace("127.0.0.1:2379", member.endpoint) for command, _ in turns]
-        environment = clean_environment({"ETCDCTL_ENDPOINTS": member.endpoint, **PATIENT})
-        answers, errors = type_commands(commands, ["bash", "-ec"], tmp_path, environment)
-    for (command, shown), answer in zip(turns, answers, strict=True):
-        assert is_like(answer, shown), f"{command}\n{answer}{errors}"
-    assert answers[-1] == "hello\n"
+        variables = {"ETCDCTL_ENDPOINTS": member.endpoint, **PATIENT}
+        assert run([programs / "etcdctl", "put", "greeting", "hello"], tmp_path, variables) == "OK\n"
     (warning,) = [line for line in member.log_path.read_text().splitlines() if "HTTP/2 runs in pure Python" in line]
     assert f"etcdkit[server] @ git+file://localhost{source}@" in warning
 

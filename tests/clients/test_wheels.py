@@ -20,6 +20,7 @@ import pytest
 from tests.clients.commands import run
 from tests.support.environments import uv_folder
 from tests.support.machine import need_binding
+from tests.support.manual.readme import check_examples
 from tests.support.reference import REPOSITORY, reference_binary
 
 pytestmark = pytest.mark.slow(order=4)
@@ -93,6 +94,7 @@ def test_a_wheel_runs_where_nothing_is_installed(wheel: Path, tmp_path: Path) ->
     assert on_real_etcd.startswith("10 passed") and on_ours.startswith("10 passed")
     assert member.startswith("etcd Version: ") and utl.startswith("etcdutl version: ")
     assert (compiled, portable) == ("etcdkit HTTP/2: nghttp2", "etcdkit HTTP/2: h2")
+    check_examples(tmp_path / "bin", tmp_path / "readme")
 
 
 def test_release_wheels_are_not_built_without_the_binding(tmp_path):

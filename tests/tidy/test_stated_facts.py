@@ -21,11 +21,8 @@ def read_figures(pages, label):
 @pytest.mark.parametrize(
     ("readme_row", "benchmark_row", "scale"),
     [
-        ("[Failover]", "3 members, leader killed", 0.001),
-        ("[Defragmentation]", "longest update during any step", 0.001),
-        ("[Disk writes]", "small store, 60 updates/s, kB/s", 1),
-        ("[Under Kubernetes]", "those updates: mean request", 1),
-        ("A new member", "a new member catches up", 1),
+        ("Failover", "3 members, leader killed", 0.001),
+        ("Defragmentation", "longest update during any step", 0.001),
         ("CPU time of an update", "everyday: CPU for an update", 1),
         ("Memory under light load", "everyday: RSS", 1),
         ("CPU time of a start", "CPU of a start", 1),

@@ -6,6 +6,13 @@ and leases wait for each other. Two kinds of buffer are urgent:
   * One with any other change: members, versions, authentication, alarms, a compaction. The WAL's commit index can lag,
     so after a kill only the store may show that these are in force.
   * A large one. It gains little by waiting, and its flush would delay the WAL's syncs.
+
+An urgent buffer commits after 100 ms, but a large one only if --backend-batch-interval is not set. A full buffer, or
+one with --backend-batch-limit operations, commits at once. An idle member can take one heartbeat interval longer.
+Snapshots, maintenance and a clean stop do not wait. `dbSize` and the quota include the uncommitted changes.
+
+The price: without its WAL, a store can lack the last second of writes. --backend-batch-interval=100ms makes that a
+tenth, and about doubles the disk writes of a lightly loaded member.
 """
 
 from __future__ import annotations

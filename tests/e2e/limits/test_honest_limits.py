@@ -1,4 +1,4 @@
-"""The heaviest honest use of each limit in docs/reference/connection-limits.md, in its order, by real clients."""
+"""The heaviest honest use of each limit of a connection (docs/start/limits.md, tests/security.md), by real clients."""
 
 from __future__ import annotations
 

@@ -64,7 +64,7 @@ tail -f /dev/null | python -m tests.support.name_server '{
   "_etcd-client._tcp.example.org SRV": ["0 0 2379 infra1.example.org."],
   "infra1.example.org A": ["10.0.0.1"]}' >names & disown
 until grep ready names; do sleep 0.1; done
-other_member; etcdctl put /config/name value
+other_member; disown
 export XDG_CONFIG_HOME=$PWD; mkdir etcdkit
 sed -n '/^```ini/,/^```$/{/```/!p}' $PYTHONPATH/docs/reference/cli.md >etcdkit/contexts.toml
 """,
@@ -86,7 +86,7 @@ UNTIL: Final = {
     "etcd grpc-proxy": "etcdctl --endpoints 127.0.0.1:23790 get key",
     "etcd --proxy": "curl -f 127.0.0.1:23790/v2/keys",
     " watch key": "etcdctl put key value; grep value seen",
-    " make-mirror": "etcdctl --endpoints $OTHER get /config/name | grep value",
+    " make-mirror": "etcdctl put /config/name value; etcdctl --endpoints $OTHER get /config/name | grep value",
     " dashboard": "grep secret seen",
     " --every=": "etcdctl put key value; [ $(grep -c saved seen) -gt 1 ]",
 }

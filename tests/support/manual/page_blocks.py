@@ -14,7 +14,8 @@ SHOWN: Final = {"text", "ini", "json", "yaml", "promql"}
 
 # Which test runs the blocks of a language in a page, or in one of its chapters.
 ELSEWHERE: Final = {
-    "console docs/start/getting-started.md": "e2e/manual/test_readme.py",
+    "sh README.md: A cluster": "e2e/manual/test_readme.py",
+    "python README.md": "e2e/manual/test_readme.py",
     "console docs/start/tutorial.md": "e2e/manual/test_readme.py",
     "python docs/start/tutorial.md": "e2e/manual/test_readme.py",
     "console docs/deploy/authentication.md": "e2e/manual/test_operate_pages.py",

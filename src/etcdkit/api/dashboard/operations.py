@@ -1,6 +1,6 @@
 """The requests that the page can send: POST /dashboard/api/<name>, with a JSON object, answered by one.
 
-`docs/reference/dashboard-api.md` lists them for programs. `CHANGES` are refused where the page is read-only.
+`docs/reference/formats.md` lists them for programs. `CHANGES` are refused where the page is read-only.
 """
 
 from __future__ import annotations

@@ -1,7 +1,28 @@
 """Decides whether a disk has room for a large file. Such work must not take the space that the WAL and the store need.
 
 A member that cannot write its WAL or its store stops. All other work asks `check_room` first, and fails alone.
-docs/reference/data-directory.md lists that work.
+The files of such work are removed when it fails, or by the next start after a crash.
+
+    work                              free space needed                      without it
+    sending a snapshot                none                                   aborted if the store outgrows the disk
+    buffering it for a reader that    the unsent part, and 256 MiB           streamed from the store
+      holds it up for 20 s
+    keeping a download that was       dbSize and 256 MiB, so that a          aborted
+      not read for a minute             defragmentation fits
+    keeping entries for a slow        what it has yet to receive, dbSize     fewer are kept, in memory; the follower may
+      follower                          and 256 MiB                            need another snapshot
+    receiving a snapshot              its size (two to three times if it     the follower lags, and the leader retries
+                                        is converted), and the reserve
+    compaction                        256 KiB, on disk or in free pages;     waits and retries; --physical fails
+                                        slower below 4 MiB or 4% of dbSize
+    defragmentation                   dbSizeInUse, three times what is       waits if a replaced file holds space; else
+                                        written meanwhile, and the reserve     fails, or is skipped at startup
+    importing snap/db                 the new store, and the reserve         the member does not start
+    a repaired segment's .broken      64 MB, and the reserve                 the WAL is repaired without that copy
+    an audit log on the data disk     128 MiB                                lines are dropped and counted
+
+The reserve is `reserve_for`. An exceeded disk quota counts as a full disk. No reserve is kept where the free space is
+unknown: under a user quota, or on a file system that reports size 0.
 """
 
 from __future__ import annotations

@@ -11,6 +11,9 @@
     there is no database, and the log has all writes            creates an empty store, and replays the log
     otherwise                                                   is refused
 
+The `db` of a restore without its log serves its v3 data, with the members that the flags give. After an import, a
+missing database is rebuilt only from `db.imported`: the log alone may lack restored keys.
+
 A missing `.snap` is made from the database or the log if they have all that it held. Otherwise the start is refused.
 The rows of repairs.py then turn some of these results into a repair or a wait.
 """

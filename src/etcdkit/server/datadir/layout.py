@@ -1,4 +1,4 @@
-"""The paths of a data directory (docs/reference/data-directory.md), and the lock that keeps members out of it."""
+"""The paths of a data directory (docs/reference/formats.md), and the lock that keeps members out of it."""
 
 from __future__ import annotations
 

@@ -1,11 +1,19 @@
 """Brings a data directory to today's format. A start calls `upgrade` before it inspects; so do commands that write.
 
+    step              for files of                            free space needed
+    move_store        before 0.5                              none
+    convert_lmdb      0.3.0 or earlier, if in LMDB 1.0        the store's size in use, and the reserve
+    add_checksums     0.3.0 or earlier                        8 bytes for each revision, and the reserve
+    finish_move       before 0.5; only in a start             none
+    merge_record      0.5.1 to 1.1                            4 KiB
+
 Rules
   * No file holds a version, because scripts replace `snap/db`. Each step recognises its own input.
   * A step can be repeated after a kill or a power cut at any point.
   * The room for all steps is checked before one of them changes a file.
   * The store is left alone if the decision table refuses the directory. It may be corrupt, or a volume may be missing.
     The caller's own inspection then finds the same, and leads to a refusal or a self-repair.
+  * A start can still refuse a flag after the upgrade, such as a --behave-as that does not fit the data.
 """
 
 from __future__ import annotations

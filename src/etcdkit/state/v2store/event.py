@@ -3,6 +3,7 @@
     action: get set update create delete expire compareAndSwap compareAndDelete
 
 The history is a ring buffer. Events have the same places in it as in etcd, because a `.snap` contains the whole buffer.
+Its values count against no limit: with repeated writes of 100 kB to one key, a member grows by about 300 MB.
 
 Upstream: server/etcdserver/api/v2store/event.go, event_queue.go, event_history.go.
 """
