@@ -189,7 +189,11 @@ After `downgrade cancel`, the cluster version rises again once all members run t
 
 A restore keeps the snapshot's version. To change it, give --behave-as to all members at their first
 start. With v2 data, they start only as 3.5, or with --v2-deprecation=write-only-skip-check, which
-drops it. `etcdutl migrate` changes storageVersion for upstream, but does not downgrade the cluster."""
+drops it. `etcdutl migrate` changes storageVersion for upstream, but does not downgrade the cluster.
+
+A member does not start below the cluster's version: start it with --behave-as=auto, and downgrade.
+Above 3.7, downgrade with upstream first. From 3.6 on, remove --enable-v2 and
+--v2-deprecation=not-yet. If the version rose just after a restart with auto, start the member again."""
 
 CONTEXT_DETAILS: Final = """Every command takes --context=NAME, or ETCDCTL_CONTEXT. Its settings then come from the
 table [NAME] in $XDG_CONFIG_HOME/etcdkit/contexts.toml (default: ~/.config). The keys are the global flags:
