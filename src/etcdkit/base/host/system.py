@@ -42,9 +42,12 @@ _F_SETPIPE_SZ: Final = 1031
 _F_SETSIG: Final = 10
 _MADV_NORMAL: Final = 0
 _MADV_RANDOM: Final = 1
+_POSIX_FADV_DONTNEED: Final = 4
 _POSIX_FADV_WILLNEED: Final = 3
 _PR_SET_DUMPABLE: Final = 4
 _RUSAGE_THREAD: Final = 1
+_SEEK_DATA: Final = 3
+_SEEK_HOLE: Final = 4
 _SYNC_FILE_RANGE_WRITE: Final = 2
 _TCP_KEEPIDLE: Final = 4
 _TCP_KEEPINTVL: Final = 5
@@ -83,11 +86,37 @@ def fdatasync(fd: int) -> None:
 def prefetch(fd: int, offset: int, size_bytes: int) -> None:
     """Start to read this range into the page cache. The fallback does nothing."""
     if IS_LINUX:
-        advise = getattr(os, "posix_fadvise", None) or _load_posix_fadvise()
+        advise = _find_posix_fadvise()
         with suppress(OSError, OverflowError):  # only a hint: the read reports what is wrong
             end = offset + size_bytes
             for start in range(offset, end, _PREFETCH_BYTES_MAX):
                 advise(fd, start, min(end - start, _PREFETCH_BYTES_MAX), _POSIX_FADV_WILLNEED)
+
+
+def list_written_ranges(fd: int, start: int, end: int) -> list[tuple[int, int]]:
+    """Return the parts of this range that are no holes, as (start, end). The fallback returns the whole range."""
+    if not IS_LINUX:
+        return [(start, end)]
+    with suppress(OSError):  # Preallocated space counts as written while it is in the page cache, as after read-ahead.
+        _find_posix_fadvise()(fd, start, 0, _POSIX_FADV_DONTNEED)
+    ranges: list[tuple[int, int]] = []
+    while start < end:
+        try:
+            written = os.lseek(fd, start, _SEEK_DATA)
+            hole = os.lseek(fd, written, _SEEK_HOLE)
+        except OSError as error:
+            if error.errno == errno.ENXIO:  # only a hole is left
+                return ranges
+            break
+        if not start <= written < hole:  # the file system does not know these kinds of seek
+            break
+        ranges.append((min(written, end), min(hole, end)))
+        start = hole
+    return [*ranges, (start, end)] if start < end else ranges
+
+
+def _find_posix_fadvise() -> Callable[[int, int, int, int], object]:
+    return getattr(os, "posix_fadvise", None) or _load_posix_fadvise()
 
 
 @functools.cache

@@ -10,6 +10,7 @@ import weakref
 from collections.abc import Iterator
 from typing import Final
 
+from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.wal.files import storage_errors
 
@@ -47,14 +48,23 @@ class FileBytes:
             start += len(more)
         return data
 
+    def list_written_ranges(self, start: int) -> list[tuple[int, int]]:
+        """Return ranges outside of which all bytes from `start` on are zeros."""
+        # The last byte is always among them: to read it shows that the file has not become shorter.
+        last = max(start, self._size - 1)
+        return [*system.list_written_ranges(self._fd, start, last), (last, self._size)]
+
 
 Readable = bytes | FileBytes
 
 
-def read_pieces(data: Readable, start: int = 0) -> Iterator[bytes]:
-    for position in range(start, len(data), PIECE_BYTES):
-        yield data[position : position + PIECE_BYTES]
+def read_pieces(data: Readable, start: int = 0, end: int | None = None) -> Iterator[bytes]:
+    end = len(data) if end is None else end
+    for position in range(start, end, PIECE_BYTES):
+        yield data[position : min(position + PIECE_BYTES, end)]
 
 
 def has_only_zeros(data: Readable, start: int) -> bool:
-    return all(piece == bytes(len(piece)) for piece in read_pieces(data, start))
+    """Holes are not read: most of the last segment is preallocated space."""
+    ranges = data.list_written_ranges(start) if isinstance(data, FileBytes) else [(start, len(data))]
+    return all(piece == bytes(len(piece)) for written in ranges for piece in read_pieces(data, *written))

@@ -87,10 +87,10 @@ def test_a_write_just_after_the_reader_found_the_end_is_no_damage(tmp_path):
     unwritten = [Entry(1, 1, data=b"late")]
 
     class Overtaken(FileBytes):
-        def __getitem__(self, part):
-            if unwritten and part.stop > len(self) and not any(super().__getitem__(part)):  # the check for zeros
+        def list_written_ranges(self, start):
+            if unwritten:  # the check for zeros begins
                 wal.persist(wal.encode([unwritten.pop()], None))
-            return super().__getitem__(part)
+            return super().list_written_ranges(start)
 
     segment = Segment(Overtaken(str(min(tmp_path.glob("*.wal")))), "live", chain_crc=0, is_last=True)
     assert list(segment.records())[-1][0] == ENTRY
