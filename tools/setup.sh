@@ -22,7 +22,7 @@ trap wait EXIT
 hash_of() { cat "$@" 2>/dev/null | sha256sum | cut -c1-16; }
 is_done() { [ "$(cat ".venv/.etcdkit-$1" 2>/dev/null)" = "$2" ]; }
 mark_done() { echo "$2" >".venv/.etcdkit-$1"; }
-# No bytecode: most modules are never imported. Unlike --no-compile, the variable also reaches the pip of a build.
+# Bytecode is a step of its own. Unlike --no-compile, the variable also reaches the pip of a build.
 pip() { PIP_COMPILE=0 .venv/bin/python -m pip -q --disable-pip-version-check "$@"; }
 
 ## Debian's packages
@@ -81,6 +81,16 @@ install_libraries() {
   # Not pip's build: it begins from nothing each time.
   ETCDKIT_NO_EXTENSIONS=1 pip install --editable ".$extra"
   mark_done "$want" "$libraries"
+}
+
+# With PYTHONDONTWRITEBYTECODE=1, or for a user who cannot write here, each start would compile what lacks it.
+# A source that is being edited may not compile: the program or test that imports it says why.
+save_bytecode() {
+  .venv/bin/python -m compileall -qq src || true
+  installed=$(hash_of .venv/.etcdkit-run .venv/.etcdkit-dev)
+  if ! is_done bytecode "$installed" && .venv/bin/python tools/import_all.py 2>/dev/null; then
+    mark_done bytecode "$installed"
+  fi
 }
 
 ## The extensions
@@ -213,6 +223,7 @@ if ! wait $libraries_job; then
   [ -n "$apt_job" ] || exit 1
   install_libraries
 fi
+save_bytecode
 
 if ! is_built; then
   echo "etcdkit cannot be compiled here. To compile it (Debian's names): sudo apt-get install$missing" >&2

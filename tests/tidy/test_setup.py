@@ -35,6 +35,8 @@ case "$*" in
   *build_ext*)
     mkdir -p src/etcdkit/transport/http2 && touch src/etcdkit/transport/http2/_nghttp2.abi.so
     [ "$ETCDKIT_PURE" = 1 ] && echo binding >>steps || echo mypyc >>steps ;;
+  *import_all.py) echo libraries >>bytecode ;;
+  *compileall*) echo sources >>bytecode ;;
   *"compiled.py digest") cat hot.py ;;
   *"compiled.py remove") rm -f build/compiled-sources.sha256 ;;
   *"compiled.py note") mkdir -p build && touch build/compiled-sources.sha256 ;;
@@ -101,6 +103,13 @@ def test_a_first_run_compiles_only_the_binding_and_no_step_is_repeated(set_up, t
 
     (tmp_path / "hot.py").write_text("2")
     assert set_up("run") == ["mypyc"]
+
+
+def test_the_bytecode_of_libraries_is_saved_after_each_installation(set_up, tmp_path):
+    for want in ("run", "run", "dev"):
+        set_up(want)
+
+    assert (tmp_path / "bytecode").read_text().split() == ["sources", "libraries", "sources", "sources", "libraries"]
 
 
 def test_a_binding_that_was_deleted_is_built_again(set_up, tmp_path):

@@ -1,0 +1,23 @@
+"""Imports each module of etcdkit, so that Python saves the bytecode of the libraries that they use.
+
+`tools/setup.sh` runs it. To compile all installed libraries would take much longer: most are never imported.
+"""
+
+import pkgutil
+import sys
+from contextlib import suppress
+from importlib import import_module
+
+import etcdkit
+
+
+def main() -> None:
+    sys.dont_write_bytecode = False
+    for module in pkgutil.walk_packages(etcdkit.__path__, "etcdkit."):
+        if not module.name.endswith("__main__"):
+            with suppress(ImportError):  # it needs an extra that is not installed
+                import_module(module.name)
+
+
+if __name__ == "__main__":
+    main()
