@@ -1,6 +1,9 @@
 """The CPU time of whole processes, which is mostly that of their imports: a member's start, and `etcdctl get`.
 
 Each contender's own etcdctl asks its member. Python's byte code is cached from the second round on at the latest.
+
+The targets keep these costs from growing. Python with the libraries alone, before any code of ours, takes 2.5 times
+the CPU of upstream's start, and 3.8 times that of its `etcdctl get`.
 """
 
 from __future__ import annotations
@@ -31,8 +34,8 @@ class Starts:
 
     rounds_max = None
     rows = (
-        cost_row("start", "CPU of a start, until the first put", "ms", 3.5),
-        cost_row("etcdctl", "CPU of `etcdctl get`, whole process", "ms", 2.5),
+        cost_row("start", "CPU of a start, until the first put", "ms", 9.0),
+        cost_row("etcdctl", "CPU of `etcdctl get`, whole process", "ms", 6.0),
     )
 
     def prepare(self, bench: Workbench, program: Program) -> AbstractContextManager[Turn]:
