@@ -22,9 +22,10 @@ def read_digests(path: Path | str) -> tuple[bytes, bytes]:
     with open(path, "rb") as file:
         digest = hashlib.sha256()
         left = os.fstat(file.fileno()).st_size - DIGEST_BYTES
-        while left > 0 and (chunk := file.read(min(left, _READ_BYTES))):
-            digest.update(chunk)
-            left -= len(chunk)
+        buffer = memoryview(bytearray(max(0, min(left, _READ_BYTES))))
+        while left > 0 and (size := file.readinto(buffer[:left])):
+            digest.update(buffer[:size])
+            left -= size
         return file.read(DIGEST_BYTES), digest.digest()
 
 

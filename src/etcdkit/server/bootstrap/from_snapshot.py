@@ -26,7 +26,7 @@ import os
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.disk.file_digest import has_digest, read_digests
 from etcdkit.base.disk.folders import keeping_owner, removing_on_failure
@@ -36,11 +36,10 @@ from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
 from etcdkit.server.bootstrap.former_members import note_former_members
 from etcdkit.server.bootstrap.new_cluster import NewCluster, is_placeholder
-from etcdkit.server.bootstrap.restored_id import with_restored_id
+from etcdkit.server.bootstrap.restored_id import DigestedSource
 from etcdkit.server.bootstrap.revision_bump import RaisedSource, find_newest_revision, raise_revision, read_meta
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import open_file
-from etcdkit.server.repair.rescue import Rescued, rescue
 from etcdkit.state.members import Member
 from etcdkit.state.members.membership import MEMBERS_PREFIX
 from etcdkit.state.v2store import V2Store
@@ -53,6 +52,9 @@ from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files
 from etcdkit.storage.wal.directory import is_empty_mount
+
+if TYPE_CHECKING:
+    from etcdkit.server.repair.rescue import Rescued
 
 FIRST_TERM: Final = 1
 
@@ -93,28 +95,31 @@ def restore(
     snap_dir = DataDir(data_dir).snap
     with keeping_owner(data_dir, snap_dir.parent, wal_dir), removing_on_failure(snap_dir), removing_on_failure(wal_dir):
         with ExitStack() as stack:
-            source: Source
             v2store, version = V2Store(), ""
             if snapshot.is_dir():
+                from etcdkit.server.repair.rescue import rescue  # a snapshot file does not need the state machine
+
                 scratch = data_dir / "member" / "rescue.tmp"
                 damaged = DataDir(snapshot, source_wal_dir)
                 rescued = stack.enter_context(rescue(damaged, scratch, apply_uncertain=apply_uncertain))
                 on_rescued(rescued)
-                source, v2store, version = rescued.database, rescued.v2store, rescued.version
+                database, v2store, version = rescued.database, rescued.v2store, rescued.version
             else:
-                source = reader = open_file(snapshot)
-                stack.callback(reader.close)
+                database = open_file(snapshot)
+                stack.callback(database.close)
                 if v2_json := read_trailer(snapshot):
                     v2store.recovery(v2_json)
+            source: Source = database
             if bump_revision:
-                latest = find_newest_revision(source)
+                latest = find_newest_revision(database)
                 source = RaisedSource(source, raise_revision(latest, bump_revision))
                 v2store.skip_indexes(bump_revision)
                 on_bump(latest, latest + bump_revision)
             for key in v2store.list_children(CLUSTER_NAMESPACE):
                 v2store.delete(key, recursive=True)
-            new_cluster = with_restored_id(new_cluster, source, v2store)
-            write_database(source, snap_dir / "db", new_cluster, version)
+            digested = DigestedSource(new_cluster, source, v2store)
+            write_database(digested, snap_dir / "db", new_cluster, version)
+            new_cluster = digested.finish()
             if all(map(is_placeholder, new_cluster.members)):
                 note_former_members(source, DataDir(data_dir))
         on_database()

@@ -14,29 +14,88 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import lru_cache
 from typing import Final
 
 from etcdkit.server.bootstrap.new_cluster import NewCluster
 from etcdkit.server.bootstrap.revision_bump import find_compact_revision
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
+from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source
 from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema.buckets import Bucket
 
 _CONTENT: Final = (buckets.ALARM, buckets.AUTH, buckets.AUTH_ROLES, buckets.AUTH_USERS, buckets.KEY, buckets.LEASE)
 
 
+class DigestedSource:
+    """A source that adds to the digest what is read through it. So a copy in the order of names spares a pass."""
+
+    def __init__(self, planned: NewCluster, source: Source, v2store: V2Store) -> None:
+        """`planned` is the cluster that the flags describe. `v2store` has no members yet."""
+        self._planned = planned
+        self._source = source
+        self._v2store = v2store
+        head = b"%d %d %d " % (planned.cluster_id, find_compact_revision(source), v2store.current_index)
+        self._digest = hashlib.sha256(head)
+        self._due: list[Bucket] = list(_CONTENT)
+        self._is_within_bucket = False
+
+    @property
+    def page_bytes(self) -> int:
+        return self._source.page_bytes
+
+    def bucket_names(self) -> list[bytes]:
+        return self._source.bucket_names()
+
+    def iterate(self, bucket: bytes) -> Iterator[list[Item]]:
+        """The caller must read a bucket to its end."""
+        while self._due and buckets.NAMES[self._due[0]] < bucket:
+            self._pass_next()
+        if self._due and buckets.NAMES[self._due[0]] == bucket:
+            return self._read_next()
+        return self._source.iterate(bucket)
+
+    def finish(self) -> NewCluster:
+        """Read what was left out; return the cluster with the ID for this content."""
+        while self._due:
+            self._pass_next()
+        assert not self._is_within_bucket
+        for line in sorted(_describe_v2(self._v2store)):
+            self._digest.update(line.encode())
+        return replace(self._planned, cluster_id=int.from_bytes(self._digest.digest()[:8], "big"))
+
+    def _pass_next(self) -> None:
+        for _ in self._read_next():
+            pass
+
+    def _read_next(self) -> Iterator[list[Item]]:
+        assert not self._is_within_bucket
+        bucket, self._is_within_bucket = self._due.pop(0), True
+        for items in self._source.iterate(buckets.NAMES[bucket]):
+            self._digest.update(_encode_items(bucket, items))
+            yield items
+        self._is_within_bucket = False
+
+
 def with_restored_id(planned: NewCluster, source: Source, v2store: V2Store) -> NewCluster:
     """Return the cluster that the flags describe, with the ID for this content. `v2store` has no members yet."""
-    digest = hashlib.sha256(b"%d %d %d " % (planned.cluster_id, find_compact_revision(source), v2store.current_index))
-    for bucket in _CONTENT:
-        for items in source.iterate(buckets.NAMES[bucket]):
-            digest.update(
-                b"".join(b"%d %d %d %b%b" % (bucket, len(key), len(value), key, value) for key, value in items)
-            )
-    for line in sorted(_describe_v2(v2store)):
-        digest.update(line.encode())
-    return replace(planned, cluster_id=int.from_bytes(digest.digest()[:8], "big"))
+    return DigestedSource(planned, source, v2store).finish()
+
+
+def _encode_items(bucket: int, items: list[Item]) -> bytes:
+    parts: list[bytes] = []
+    for key, value in items:
+        parts.append(_encode_head(bucket, len(key), len(value)))
+        parts.append(key)
+        parts.append(value)
+    return b"".join(parts)
+
+
+@lru_cache(maxsize=4096)  # sizes repeat, and formatting them would take most of an item's time
+def _encode_head(bucket: int, key_bytes: int, value_bytes: int) -> bytes:
+    return b"%d %d %d " % (bucket, key_bytes, value_bytes)
 
 
 def _describe_v2(v2store: V2Store) -> Iterator[str]:

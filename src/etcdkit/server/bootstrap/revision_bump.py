@@ -10,13 +10,16 @@ Upstream: etcdutl/snapshot/v3_snapshot.go, modifyLatestRevision.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision
+
+if TYPE_CHECKING:
+    from etcdkit.server.datadir.inspect import DatabaseReader
 
 # More than the writes that a recovery can have lost: 11 days at 1,000 writes a second.
 BUMP_DEFAULT: Final = 1_000_000_000
@@ -58,11 +61,10 @@ def raise_revision(latest: int, bump: int) -> int:
     return latest + bump
 
 
-def find_newest_revision(source: Source) -> int:
-    """Return the newest main revision, 0 if there is none. Reads all records."""
-    newest = 0
-    for items in source.iterate(_KEY):
-        newest = decode_revision(items[-1][0])[0]
+def find_newest_revision(source: DatabaseReader) -> int:
+    """Return the newest main revision, 0 if there is none."""
+    last = source.find_last(_KEY)
+    newest = decode_revision(last[0])[0] if last else 0
     return max(newest, find_compact_revision(source))  # a compaction may have removed the newest records
 
 

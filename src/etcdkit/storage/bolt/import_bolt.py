@@ -10,7 +10,8 @@ Rules
 from __future__ import annotations
 
 from collections.abc import Callable
-from itertools import chain
+from itertools import chain, filterfalse
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -77,7 +78,7 @@ def _fill(version: StoreVersion, reader: BoltReader, on_progress: Callable[[int]
                 _check_items(bucket, items)
                 writer.write(bucket, items)
                 items_done += len(items)
-                bytes_waiting += sum([len(value) for _, value in items])
+                bytes_waiting += sum(map(len, map(itemgetter(1), items)))
                 if bytes_waiting >= COMMIT_BYTES:
                     bytes_waiting = 0
                     _check_room_for_commit(version, txn)
@@ -105,9 +106,8 @@ def _check_room_for_commit(version: StoreVersion, txn: Any) -> None:
 def _check_items(bucket: Bucket, items: list[tuple[bytes, bytes]]) -> None:
     """Check the form of keys and values, because bbolt pages have no checksums."""
     if bucket == buckets.KEY:
-        for key, _ in items:
-            if not is_revision(key):
-                raise BoltError(f"the bucket key holds {key[:64]!r}, which is not a revision")
+        for key in filterfalse(is_revision, map(itemgetter(0), items)):
+            raise BoltError(f"the bucket key holds {key[:64]!r}, which is not a revision")
     elif bucket == buckets.META:
         for key, value in items:
             if key in (meta.CONSISTENT_INDEX, meta.TERM) and len(value) != 8:

@@ -34,7 +34,7 @@ PAGE_HEADER: Final = Struct("<QHHI")
 BUCKET_HEADER: Final = Struct("<QQ")
 META_FIELDS: Final = Struct("<IIIIQQQQQ")
 META_CHECKSUM: Final = Struct("<Q")
-HEADER_BYTES: Final = PAGE_HEADER.size
+HEADER_BYTES: Final = 16
 ELEMENT_BYTES: Final = 16  # Of leaves and of branches alike.
 
 PAGE_BYTES_MIN: Final = 512
@@ -42,7 +42,7 @@ PAGE_BYTES_MAX: Final = 64 * 1024
 # The page size of all machines that run etcd; bbolt uses that of the operating system.
 PAGE_BYTES_DEFAULT: Final = 4096
 
-assert HEADER_BYTES == 16 and META_FIELDS.size == 56
+assert PAGE_HEADER.size == HEADER_BYTES and META_FIELDS.size == 56
 
 _FNV_OFFSET: Final = 0xCBF2_9CE4_8422_2325
 _FNV_PRIME: Final = 0x0000_0100_0000_01B3

@@ -3,7 +3,7 @@
 import pytest
 
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
-from etcdkit.server.bootstrap.restored_id import with_restored_id
+from etcdkit.server.bootstrap.restored_id import DigestedSource, with_restored_id
 from etcdkit.server.bootstrap.revision_bump import RaisedSource
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.schema.revisions import encode_revision
@@ -57,6 +57,18 @@ def test_the_bump_the_token_and_v2_keys_count():
     ]
 
     assert len(set(ids)) == len(ids)
+
+
+@pytest.mark.parametrize("copied", [[], ["alarm", "authUsers", "cluster", "key", "lease"], ["key"], ["lease", "key"]])
+def test_the_id_is_that_of_every_release_whichever_buckets_are_copied(copied):
+    content = Content(alarm=[[(b"NOSPACE", b"")]], authUsers=[[(b"root", b"x")]], lease=[[(b"7", b"60")]])
+    v2store = V2Store()
+    v2store.create("/1/key", "one")
+    digested = DigestedSource(plan_new_cluster(URLS, "a", "token"), content, v2store)
+
+    for name in copied:
+        assert list(digested.iterate(name.encode())) == list(content.iterate(name.encode()))
+    assert digested.finish().cluster_id == 0x2AA42E0221AC45FC
 
 
 def test_pages_the_old_cluster_and_the_own_name_do_not_count():

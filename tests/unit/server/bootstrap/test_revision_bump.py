@@ -28,6 +28,9 @@ class Records:
     def iterate(self, bucket: bytes) -> Iterator[list[Item]]:
         return iter([RECORDS[:2], RECORDS[2:]] if bucket == b"key" else [])
 
+    def find_last(self, bucket: bytes) -> Item | None:
+        return RECORDS[-1] if bucket == b"key" else None
+
 
 def test_only_the_revisions_get_one_more_record() -> None:
     assert find_newest_revision(Records()) == 4
