@@ -9,7 +9,6 @@ from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.inspect import inspect, read_store
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.mismatch import find_mismatch
-from etcdkit.server.repair.log_replay import changes_database
 from etcdkit.storage.rescue_command import rescue_command
 
 
@@ -51,6 +50,8 @@ def _read_facts(data_dir: DataDir) -> Facts:
 
 def _count_later_requests(data_dir: DataDir) -> int:
     """Return 0 also if the files do not tell."""
+    from etcdkit.server.repair.log_replay import changes_database  # a snapshot file does not need the state machine
+
     facts = _read_facts(data_dir)
     database, log = facts.database, facts.log
     if not (log.is_intact and database.is_intact) or database.path != data_dir.db or find_mismatch(facts):

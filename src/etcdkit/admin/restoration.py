@@ -9,7 +9,7 @@ import os
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final, SupportsIndex
+from typing import TYPE_CHECKING, Final, SupportsIndex
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog
 from etcdkit.admin.advice import check_not_left_behind, check_nothing_missing, report_of
@@ -29,10 +29,12 @@ from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
 from etcdkit.server.bootstrap.revision_bump import BUMP_DEFAULT
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.repair.rescue import Rescued
 from etcdkit.state.members import Member
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.wal.directory import is_empty_mount
+
+if TYPE_CHECKING:
+    from etcdkit.server.repair.rescue import Rescued
 
 # A member's start adds this prefix; the restore of 3.5 does not.
 START_PREFIX: Final = "error setting up initial cluster: "

@@ -6,6 +6,7 @@ they say in one line what to install, and so do the few commands of `etcdctl` th
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import sys
@@ -42,9 +43,14 @@ def etcdutl() -> int:
     """Run `etcdutl`; return its exit code."""
     exit_on_termination()
     _check_machine("etcdutl")
+    from etcdkit.cli.etcd.collector import collect_rarely
+
+    collect_rarely()
     from etcdkit.cli.etcdutl.main import main
 
-    return main()
+    code = main()
+    gc.freeze()  # spares the collections of Python's exit
+    return code
 
 
 def list_on_path(program: str) -> list[str]:

@@ -43,7 +43,7 @@ from etcdkit.server.bootstrap.placeholder import (
     plan_replacement,
     replace_placeholder,
 )
-from etcdkit.server.bootstrap.url_match import wait_difference
+from etcdkit.server.bootstrap.url_resolution import wait_difference
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.state.members import Member
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch

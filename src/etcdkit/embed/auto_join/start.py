@@ -20,7 +20,7 @@ from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import check_members, parse_initial_cluster
 from etcdkit.embed.tls import MemberTls
 from etcdkit.server.bootstrap.recover import Identity
-from etcdkit.server.bootstrap.url_match import wait_difference
+from etcdkit.server.bootstrap.url_resolution import wait_difference
 from etcdkit.server.server import Server
 
 # How often a member compares the cluster's members with its list.

@@ -26,7 +26,7 @@ from etcdkit.embed.settings.initial_cluster import check_members, has_duplicate_
 from etcdkit.server.bootstrap.join_cluster import JoinRefused, join
 from etcdkit.server.bootstrap.new_cluster import plan_members
 from etcdkit.server.bootstrap.recover import Identity
-from etcdkit.server.bootstrap.url_match import wait_difference
+from etcdkit.server.bootstrap.url_resolution import wait_difference
 from etcdkit.server.bootstrap.version_check import Ask
 from etcdkit.transport.http1.fetch import fetch
 

@@ -16,7 +16,7 @@ from typing import Final
 from etcdkit.base.behavior import AUTO
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
-from etcdkit.server.bootstrap.url_match import wait_difference
+from etcdkit.server.bootstrap.url_resolution import wait_difference
 from etcdkit.server.bootstrap.version_check import Ask, choose_version
 from etcdkit.state.members import Member
 from etcdkit.transport.http1.fetch import fetch

@@ -1,21 +1,15 @@
-"""Compares two lists of peer URLs; if the texts differ, host names are resolved to addresses.
+"""Compares two lists of peer URLs, without a look-up of host names (url_resolution.py).
 
 Upstream: pkg/netutil.URLStringsEqual.
 """
 
 from __future__ import annotations
 
-import asyncio
 import json
 from collections.abc import Mapping, Sequence
-from typing import Final
 from urllib.parse import urlsplit
 
-from etcdkit.base.go.urls import is_address, join_host_port
-from etcdkit.transport.host_names import resolve
-
-# Upstream's timeout for resolving names.
-RESOLVE_SECONDS_MAX: Final = 30.0
+from etcdkit.base.go.urls import is_address
 
 
 def find_difference(mine: Sequence[str], theirs: Sequence[str], resolved: Mapping[str, str] | None = None) -> str:
@@ -33,33 +27,12 @@ def find_difference(mine: Sequence[str], theirs: Sequence[str], resolved: Mappin
     return ""
 
 
-async def wait_difference(mine: Sequence[str], theirs: Sequence[str]) -> str:
-    """Return what `find_difference` returns; resolve host names if the texts differ."""
-    difference = find_difference(mine, theirs)
-    if not difference or len(mine) != len(theirs):
-        return difference
-    try:
-        async with asyncio.timeout(RESOLVE_SECONDS_MAX):
-            resolved = {url: await _resolve(url) for url in {*mine, *theirs}}
-    except (OSError, ValueError) as error:
-        return str(error) or "names could not be resolved in time"
-    return find_difference(mine, theirs, resolved)
-
-
 def has_host_name(url: str) -> bool:
     """Return whether `wait_difference` would resolve this URL."""
     parts = urlsplit(url)
     if parts.scheme in ("unix", "unixs"):
         return False  # a file, not a host
     return parts.hostname != "localhost" and not is_address(parts.hostname or "")
-
-
-async def _resolve(url: str) -> str:
-    if not has_host_name(url):
-        return url
-    parts = urlsplit(url)
-    addresses = await resolve(parts.hostname or "")
-    return f"{parts.scheme}://{join_host_port(addresses[0], str(parts.port))}"
 
 
 def _sorted(urls: Sequence[str], resolved: Mapping[str, str]) -> list[tuple[str, str]]:

@@ -34,6 +34,12 @@ def test_a_command_that_moved_says_where(capfd: pytest.CaptureFixture[str]) -> N
     assert capfd.readouterr().err.startswith('Command "save" is deprecated, ')
 
 
+def test_a_snapshot_file_needs_no_network_and_no_state_machine() -> None:
+    code = "import sys, etcdkit.admin.restoration, etcdkit.cli.etcdutl.command.hashkv; print(*sys.modules)"
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert not set(done.stdout.split()) & {"asyncio", "ssl", "etcdkit.client", "etcdkit.state.apply.applier"}
+
+
 def test_a_start_brings_in_only_what_it_needs() -> None:
     code = "import sys, etcdkit.cli.etcdutl.main, etcdkit.cli.common.version; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)

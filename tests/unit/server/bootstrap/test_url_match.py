@@ -6,7 +6,8 @@ import asyncio
 
 import pytest
 
-from etcdkit.server.bootstrap.url_match import find_difference, wait_difference
+from etcdkit.server.bootstrap.url_match import find_difference
+from etcdkit.server.bootstrap.url_resolution import wait_difference
 
 A, B = "http://10.0.0.1:1", "http://10.0.0.2:1"
 
