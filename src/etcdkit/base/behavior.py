@@ -6,8 +6,7 @@ about one difference (`behavior.has_v2_api`) and never compares versions.
 The defaults of the fields are the row of 3.5. Each later row lists what its version changed.
 """
 
-from __future__ import annotations
-
+# Annotations are not postponed here: NamedTuple would compile each one, at every start of etcdctl.
 from typing import Final, NamedTuple
 
 from etcdkit.base.errors import FAILED_PRECONDITION, UNAVAILABLE

@@ -3,8 +3,7 @@
 A member serves exactly these methods, so none can be without a permission. Their messages are in the .proto files.
 """
 
-from __future__ import annotations
-
+# Annotations are not postponed here: NamedTuple would compile each one, at every start of etcdctl.
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
@@ -73,7 +72,7 @@ class RpcSpec(NamedTuple):
         """Whether its client may pause even while others wait for memory. A member limits the number of such calls."""
         return self.name == "Maintenance/Snapshot"
 
-    def get_descriptor(self) -> MethodDescriptor:
+    def get_descriptor(self) -> "MethodDescriptor":
         """Return the method as its .proto file has it. Those of Health are in none."""
         # Imported here, because clients need only some of these.
         from etcdkit.pb import rpc_pb2, traffic_pb2, v3election_pb2, v3lock_pb2

@@ -8,7 +8,6 @@ from itertools import pairwise
 from typing import Final
 
 HIDDEN: Final = "(hidden)"
-CLEAR_PASSWORD_TEXT: Final = "%s would get the password unencrypted: use https, or remove the TLS settings"
 # Up to the last @: the URL may be invalid, with no scheme, or with a slash or an @ in the password.
 _URL_PASSWORD: Final = re.compile(r"((?:\w+://)?+[^:/]*:).+(?=@)", re.DOTALL)
 

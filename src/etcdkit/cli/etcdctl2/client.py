@@ -21,12 +21,13 @@ from typing import Final, NamedTuple
 from urllib.parse import quote, urlencode
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, exchange
-from etcdkit.base.display.passwords import CLEAR_PASSWORD_TEXT, HIDDEN
+from etcdkit.base.display.passwords import HIDDEN
 from etcdkit.base.errors import EtcdError, NoLeader
 from etcdkit.base.go.text import quote as quote_bytes
 from etcdkit.base.go.text import to_bytes
 from etcdkit.base.go.urls import Url, UrlError, parse_url
 from etcdkit.cli.etcdctl2.output import print_error
+from etcdkit.client.rpc.endpoint import CLEAR_PASSWORD_TEXT
 from etcdkit.transport.http1.request_head import HttpAnswer
 
 REDIRECTIONS_MAX: Final = 10

@@ -21,7 +21,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Sequence
 from math import inf
-from random import random
+from os import urandom
 from time import monotonic
 from typing import TYPE_CHECKING, Final, Self
 from weakref import WeakKeyDictionary
@@ -297,7 +297,8 @@ class Caller:
     def retry(self, attempts: Attempts, stream: BlockingStream | None, path: bytes, error: EtcdError) -> float:
         """An attempt has failed. Return the pause before the next one, or raise the error for the user."""
         self._note_stream_failure(stream, error)
-        outcome = attempts.after(error, monotonic(), random())
+        chance = int.from_bytes(urandom(2)) / 2**16  # the module `random` is slow to import
+        outcome = attempts.after(error, monotonic(), chance)
         if isinstance(outcome, EtcdError):
             final = errors.client_error(outcome)
             final.is_unsent = attempts.is_unsent

@@ -12,6 +12,7 @@ TLS_NEVER: Final = 0
 TLS_IF_CONFIGURED: Final = 1
 TLS_ALWAYS: Final = 2
 
+CLEAR_PASSWORD_TEXT: Final = "%s would get the password unencrypted: use https, or remove the TLS settings"
 _TLS_OF_SCHEME: Final = {"http": TLS_NEVER, "https": TLS_ALWAYS, "unix": TLS_NEVER, "unixs": TLS_ALWAYS}
 
 

@@ -6,12 +6,11 @@ from collections.abc import Collection, Sequence
 from time import monotonic
 from typing import Final
 
-from etcdkit.base.display.passwords import CLEAR_PASSWORD_TEXT
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.log import logger
 from etcdkit.client.rpc import errors
-from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.endpoint import CLEAR_PASSWORD_TEXT, Endpoint
 from etcdkit.client.rpc.rotation import Rotation, Setbacks
 from etcdkit.transport.grpc.client_call import Address
 from etcdkit.transport.grpc.race import STAGGER_SECONDS

@@ -6,8 +6,7 @@ A cancelled call is no failure. But a caller may use cancellation as its timeout
 hangs. So what counts is the silence: how long cancelled calls have waited since the member's last answer.
 """
 
-from __future__ import annotations
-
+# Annotations are not postponed here: NamedTuple would compile each one, at every start of etcdctl.
 from math import inf
 from typing import Final, NamedTuple
 

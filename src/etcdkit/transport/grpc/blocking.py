@@ -43,13 +43,13 @@ from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.keepalive import HEALTH_PATH
 from etcdkit.transport.grpc.race import Attempt, Race, Steps
 from etcdkit.transport.http2.client import load_implementation
-from etcdkit.transport.http2.client_interface import Http2Session, Http2Stream
 
 if TYPE_CHECKING:
     import ssl
     from types import TracebackType
 
     from etcdkit.transport.grpc.keepalive import Keepalive
+    from etcdkit.transport.http2.client_interface import Http2Session, Http2Stream
 
 CONNECT_SECONDS_DEFAULT: Final = 5.0
 # The most that one recv returns; this much of an answer is in memory twice.

@@ -25,11 +25,11 @@ from etcdkit.base.errors import (
 )
 from etcdkit.base.version import RELEASE
 from etcdkit.transport.dial.reasons import grpc_dial_text
-from etcdkit.transport.http2.client_interface import Http2Session, Http2Stream
 from etcdkit.transport.http2.outcome import CONNECTION_LOST, TOO_LARGE
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.keepalive import Keepalive
+    from etcdkit.transport.http2.client_interface import Http2Session, Http2Stream
 
 Metadata = Sequence[tuple[bytes, bytes]]
 

@@ -15,10 +15,12 @@ from __future__ import annotations
 
 from math import inf
 from time import monotonic
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.display.reprs import describe
-from etcdkit.transport.http2.client_interface import Http2Endpoint, Http2Session
+
+if TYPE_CHECKING:
+    from etcdkit.transport.http2.client_interface import Http2Endpoint, Http2Session
 
 # grpc-go's: shorter times between pings are raised to this one.
 PING_SECONDS_MIN: Final = 10.0

@@ -5,10 +5,12 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from etcdkit.transport.http2.choice import VARIABLE, choose_implementation
-from etcdkit.transport.http2.client_interface import Http2Endpoint, Http2Session
+
+if TYPE_CHECKING:
+    from etcdkit.transport.http2.client_interface import Http2Endpoint, Http2Session
 
 
 def load_implementation() -> tuple[Callable[..., Http2Endpoint], Callable[[Any], Http2Session]]:

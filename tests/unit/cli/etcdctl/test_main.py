@@ -34,6 +34,9 @@ def test_get_brings_in_only_what_it_needs() -> None:
         "dataclasses",
         "inspect",
         "logging",
+        "random",
+        "etcdkit.base.display.passwords",
+        "etcdkit.transport.http2.client_interface",
     }
     assert not {name for name in modules if name.startswith(("etcdkit.server", "etcdkit.state", "etcdkit.storage"))}
 
