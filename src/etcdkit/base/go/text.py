@@ -8,6 +8,7 @@ A Go string is any bytes. Here it is a str: UTF-8, with surrogate escapes for th
 from __future__ import annotations
 
 import sys
+from functools import lru_cache
 from typing import Final
 
 INT64_MAX: Final = (1 << 63) - 1
@@ -38,6 +39,8 @@ _ESCAPES: Final = {
 }
 _UNESCAPES: Final = {text[1]: chr(code) for code, text in _ESCAPES.items()}
 _DIGITS_OF_ESCAPE: Final = {"x": 2, "u": 4, "U": 8}
+# So many are remembered: all single bytes, and a few alphabets.
+_QUOTED_CHARACTERS_MAX: Final = 4096
 
 
 class GoError(ValueError):
@@ -74,10 +77,12 @@ def join_escapes(text: str) -> str:
 
 def quote(data: bytes, *, hex_delete: bool = False) -> str:
     """Return a string in Go's %q format. The byte 0x7F is \\u007f as in etcd 3.5.1, or \\x7f as from Go 1.19 on."""
-    text = data.decode("utf-8", "surrogateescape")
-    if text.isascii() and text.isprintable() and '"' not in text and "\\" not in text:
-        return f'"{text}"'
-    return '"' + "".join([_quote_character(character, hex_delete) for character in text]) + '"'
+    text = data.decode("utf-8", "surrogateescape").replace("\\", "\\\\").replace('"', '\\"')
+    if hex_delete:
+        text = text.replace("\x7f", "\\x7f")
+    if not text.isprintable():
+        text = "".join(map(_quote_character, text))
+    return f'"{text}"'
 
 
 def quote_text(text: str) -> str:
@@ -85,22 +90,23 @@ def quote_text(text: str) -> str:
     return quote(text.encode("utf-8", "surrogateescape"))
 
 
-def _quote_character(character: str, hex_delete: bool) -> str:
+@lru_cache(_QUOTED_CHARACTERS_MAX)
+def _quote_character(character: str) -> str:
+    if character.isprintable():
+        return character
     code = ord(character)
     if code in _ESCAPES:
         return _ESCAPES[code]
     if 0xDC80 <= code <= 0xDCFF:
         return f"\\x{code - 0xDC00:02x}"
-    if character.isprintable():
-        return character
-    if code < 0x20 or (code == 0x7F and hex_delete):
+    if code < 0x20:
         return f"\\x{code:02x}"
     return f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
 
 
 def hex_bytes(data: bytes) -> bytes:
     """Return every byte as \\xNN."""
-    return b"".join(b"\\x%02x" % byte for byte in data)
+    return b"\\x" + data.hex(" ").encode().replace(b" ", b"\\x") if data else b""
 
 
 def unquote(text: str) -> bytes:

@@ -12,12 +12,15 @@ import io
 import os
 import signal
 import sys
-from typing import TYPE_CHECKING, TextIO
+from typing import TYPE_CHECKING, Final, TextIO
 
 from etcdkit.base.go.text import to_bytes
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
+
+# As much as a pipe holds, so that long output needs few system calls.
+BUFFER_BYTES: Final = 64 * 1024
 
 
 class _Descriptor(io.FileIO):
@@ -64,7 +67,7 @@ def _dying(stream: TextIO | None) -> TextIO:
         return open(os.devnull, "w")  # noqa: SIM115
     if sys.platform == "win32" and stream.isatty():
         return stream  # Only Python's own stream converts UTF-8 for the console.
-    buffer = io.BufferedWriter(_Descriptor(stream.fileno(), "w", closefd=False))
+    buffer = io.BufferedWriter(_Descriptor(stream.fileno(), "w", closefd=False), BUFFER_BYTES)
     return io.TextIOWrapper(
         buffer,
         encoding="utf-8",

@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import io
+import json
+import random
+from base64 import b64encode
 
 import pytest
+from google.protobuf.message import Message
 
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
 from etcdkit.cli.common.printer.choice import make_printer
 from etcdkit.cli.common.printer.json import json_message
 from etcdkit.cli.common.printer.table import table_lines, wrap
+from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
 
@@ -52,6 +57,38 @@ def test_json_leaves_zeros_and_younger_fields_out() -> None:
     status = rpc.StatusResponse(version="3.5.1", dbSizeQuota=5, storageVersion="3.6", errors=["a<b"])
     assert json_message(status) == '{"version":"3.5.1","errors":["a\\u003cb"]}'
     assert json_message(rpc.AlarmResponse()) == "{}"
+
+
+def _as_go_struct(value):
+    """The fields that are set, by protobuf's own reflection."""
+    if isinstance(value, Message):
+        return {field.name: _as_go_struct(item) for field, item in value.ListFields()}
+    if isinstance(value, bytes):
+        return b64encode(value).decode()
+    return value if isinstance(value, int) else [_as_go_struct(item) for item in value]
+
+
+def _random_pair(rng):
+    numbers = ("create_revision", "mod_revision", "version", "lease")
+    fields = {name: rng.choice([0, 1, -5, 2**63 - 1]) for name in numbers}
+    return kv_pb2.KeyValue(key=rng.randbytes(rng.randrange(4)), value=rng.randbytes(rng.randrange(4)), **fields)
+
+
+@pytest.mark.parametrize("count", [0, 1, 32, 33, 300])
+def test_json_of_pairs_and_events_has_exactly_the_fields_that_are_set(count):
+    rng, out = random.Random(count), io.BytesIO()
+    pairs = [_random_pair(rng) for _ in range(count)]
+    events = [
+        kv_pb2.Event(type=rng.randrange(2), kv=rng.choice([pair, None]), prev_kv=rng.choice([*pairs[:2], None]))
+        for pair in pairs
+    ]
+    found = rpc.RangeResponse(header=rpc.ResponseHeader(member_id=2, revision=7), kvs=pairs, more=False, count=count)
+    printer = make_printer("json", out, hex_wanted=False)
+    printer.get(found)
+    printer.watch(rpc.WatchResponse(header=found.header, events=events, created=True))
+    watched = {"Header": _as_go_struct(found.header), "Events": _as_go_struct(events)}
+    expected = [_as_go_struct(found), watched | {"CompactRevision": 0, "Canceled": False, "Created": True}]
+    assert out.getvalue().decode() == "".join(json.dumps(each, separators=(",", ":")) + "\n" for each in expected)
 
 
 def test_json_of_nested_transactions() -> None:

@@ -173,19 +173,23 @@ class FieldsPrinter(Printer):
         self._field("RaftTerm", header.raft_term)
 
     def _pair(self, prefix: str, pair: kv.KeyValue) -> None:
-        self.line(f'"{prefix}Key" : {self._quote(pair.key)}')
-        self._field(prefix + "CreateRevision", pair.create_revision)
-        self._field(prefix + "ModRevision", pair.mod_revision)
-        self._field(prefix + "Version", pair.version)
-        self.line(f'"{prefix}Value" : {self._quote(pair.value)}')
-        self._id(prefix + "Lease", pair.lease, LEASE_FORMAT)
+        self.line(
+            f'"{prefix}Key" : {self._quote(pair.key)}\n'
+            f'"{prefix}CreateRevision" : {pair.create_revision}\n'
+            f'"{prefix}ModRevision" : {pair.mod_revision}\n'
+            f'"{prefix}Version" : {pair.version}\n'
+            f'"{prefix}Value" : {self._quote(pair.value)}\n'
+            f'"{prefix}Lease" : {self._id_text(pair.lease, LEASE_FORMAT)}'
+        )
 
     def _quote(self, data: bytes) -> str:
         return quote(data, hex_delete=self.behavior.prints_delete_as_hex)
 
     def _id(self, name: str, value: int, hex_format: str = "x") -> None:
-        is_hex = self._hex and self.behavior.prints_hex_fields
-        self.line(f'"{name}" : {format(value, hex_format if is_hex else "d")}')
+        self.line(f'"{name}" : {self._id_text(value, hex_format)}')
+
+    def _id_text(self, value: int, hex_format: str) -> str:
+        return format(value, hex_format) if self._hex and self.behavior.prints_hex_fields else str(value)
 
     def _field(self, name: str, value: bool | int) -> None:
         shown = ("true" if value else "false") if isinstance(value, bool) else str(value)

@@ -9,7 +9,8 @@ Fields have the order and the names of the .proto file. Exceptions, all from Go'
 from __future__ import annotations
 
 from binascii import b2a_base64
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from google.protobuf.message import Message
@@ -17,6 +18,7 @@ from google.protobuf.message import Message
 from etcdkit.base.go.duration import format_nanoseconds
 from etcdkit.base.go.text import json_string, to_text
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
+from etcdkit.cli.common.printer.json_pairs import json_event, json_pair
 from etcdkit.pb.fields import is_repeated
 
 if TYPE_CHECKING:
@@ -29,28 +31,42 @@ _IDS: Final = ("cluster_id", "member_id", "ID")
 
 # These have text in Go's structs and bytes in our messages, because they may not be valid UTF-8.
 _TEXTS: Final = ("AuthUserListResponse", "AuthUserGetResponse", "AuthRoleListResponse")
+_PIECE_ITEMS: Final = 32
 
 
 def json_message(message: Message, *, hidden: Sequence[str] = _STORAGE_DETAILS, hex_ids: bool = False) -> str:
     """Return one message as Go writes its struct, without the fields named in `hidden`."""
-    return "{" + ",".join(_members(message, hidden, hex_ids)) + "}"
+    return "".join(_pieces(message, hidden, hex_ids))
 
 
-def _members(message: Message, hidden: Sequence[str] = (), hex_ids: bool = False) -> Iterable[str]:
+def _pieces(message: Message, hidden: Sequence[str], hex_ids: bool) -> Iterator[str]:
+    """Yield the text in pieces, so that a long list is never in memory as JSON."""
     name = message.DESCRIPTOR.name
-    for field in message.DESCRIPTOR.fields:
-        if field.name in hidden or not _is_set(message, field):
-            continue
+    fields = [field for field in message.DESCRIPTOR.fields if field.name not in hidden and _is_set(message, field)]
+    yield "{"
+    for number, field in enumerate(fields):
         value = getattr(message, field.name)
+        if number:
+            yield ","
         if name == "ResponseOp":
             yield f'"Response":{{"{field.name}":{_operation_answer(message, field.name)}}}'
         elif is_repeated(field):
-            items = (_text(item) if name in _TEXTS else _value(item, hex_ids) for item in value)
-            yield f'"{field.name}":[{",".join(items)}]'
+            yield f'"{field.name}":'
+            yield from _list_pieces(value, _text if name in _TEXTS else _choose_writer(field, hex_ids))
         elif hex_ids and field.name in _IDS:
             yield f'"{field.name}":"{value:x}"'
         else:
-            yield f'"{field.name}":{_value(value, hex_ids)}'
+            yield f'"{field.name}":{_choose_writer(field, hex_ids)(value)}'
+    yield "}"
+
+
+def _list_pieces(items: Sequence[Any], write: Callable[[Any], str]) -> Iterator[str]:
+    yield "["
+    for start in range(0, len(items), _PIECE_ITEMS):
+        if start:
+            yield ","
+        yield ",".join(map(write, items[start : start + _PIECE_ITEMS]))
+    yield "]"
 
 
 def _is_set(message: Message, field: Any) -> bool:
@@ -71,14 +87,23 @@ def _operation_answer(message: Message, name: str) -> str:
     return json_message(rpc.TxnResponse.FromString(value))
 
 
-def _value(value: object, hex_ids: bool) -> str:
-    if isinstance(value, Message):
-        return json_message(value, hex_ids=hex_ids)
-    if isinstance(value, bytes):
-        return json_bytes(value)
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    return json_string(value) if isinstance(value, str) else str(value)
+def _choose_writer(field: Any, hex_ids: bool) -> Callable[[Any], str]:
+    """Return the function that writes one value of a field."""
+    if field.type == field.TYPE_MESSAGE:
+        return json_pair if field.message_type.name == "KeyValue" else partial(json_message, hex_ids=hex_ids)
+    if field.type == field.TYPE_BYTES:
+        return json_bytes
+    if field.type == field.TYPE_BOOL:
+        return _boolean
+    return json_string if field.type == field.TYPE_STRING else str
+
+
+def _header_members(header: rpc.ResponseHeader) -> list[str]:
+    return [f'"{field.name}":{number}' for field, number in header.ListFields()]
+
+
+def _boolean(value: bool) -> str:
+    return "true" if value else "false"
 
 
 def _text(value: bytes) -> str:
@@ -101,17 +126,15 @@ class JsonPrinter(Printer):
 
     def _message(self, response: Message) -> None:
         is_about_members = "members" in response.DESCRIPTOR.fields_by_name
-        self.line(json_message(response, hex_ids=self._hex and is_about_members and self.behavior.has_hex_member_json))
+        hex_ids = self._hex and is_about_members and self.behavior.has_hex_member_json
+        self._out.writelines(map(str.encode, _pieces(response, _STORAGE_DETAILS, hex_ids)))
+        self.line(b"")
 
     def watch(self, response: rpc.WatchResponse) -> None:
+        header, events = ",".join(_header_members(response.header)), ",".join(map(json_event, response.events))
         self.line(
-            json_members(
-                Header=json_message(response.header),
-                Events="[" + ",".join(map(json_message, response.events)) + "]",
-                CompactRevision=str(response.compact_revision),
-                Canceled="true" if response.canceled else "false",
-                Created="true" if response.created else "false",
-            )
+            f'{{"Header":{{{header}}},"Events":[{events}],"CompactRevision":{response.compact_revision},'
+            f'"Canceled":{_boolean(response.canceled)},"Created":{_boolean(response.created)}}}'
         )
 
     def lease_grant(self, response: rpc.LeaseGrantResponse) -> None:
@@ -171,13 +194,13 @@ class JsonPrinter(Printer):
         return json_message(response, hidden=() if self.behavior.prints_storage_details else _STORAGE_DETAILS)
 
     def _flat(self, header: rpc.ResponseHeader, members: list[str]) -> None:
-        self.line("{" + ",".join([*_members(header), *members]) + "}")
+        self.line("{" + ",".join([*_header_members(header), *members]) + "}")
 
 
 def _health(found: EndpointHealth) -> str:
     members = {
         "endpoint": json_string(found.endpoint),
-        "health": "true" if found.healthy else "false",
+        "health": _boolean(found.healthy),
         "took": json_string(format_nanoseconds(found.took)),
     }
     if found.error:
