@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from etcdkit.client.rpc.request import ZERO_BYTE, key_range, prefix_end
 from etcdkit.client.values import Event, KeyValue
 from etcdkit.pb import kv_pb2
 
 # Text is sent as UTF-8.
 Text = str | bytes
+
+# It takes half the time of a named tuple's own constructor, which is a Python function around it.
+_make: Final = tuple.__new__
+_DELETE: Final = kv_pb2.Event.DELETE
 
 
 def to_bytes(text: Text) -> bytes:
@@ -79,16 +85,10 @@ class Space:
             after = bound if after == ZERO_BYTE else min(after, bound)
         return (first, after) if after == ZERO_BYTE or first < after else None
 
-    def kv(self, found: kv_pb2.KeyValue) -> KeyValue:
-        return KeyValue(
-            found.key[len(self.namespace) :],
-            found.value,
-            found.create_revision,
-            found.mod_revision,
-            found.version,
-            found.lease,
-        )
+    def kv(self, kv: kv_pb2.KeyValue) -> KeyValue:
+        key = kv.key.removeprefix(self.namespace)
+        return _make(KeyValue, (key, kv.value, kv.create_revision, kv.mod_revision, kv.version, kv.lease))
 
     def event(self, event: kv_pb2.Event) -> Event:
         previous = self.kv(event.prev_kv) if event.HasField("prev_kv") else None
-        return Event(self.kv(event.kv), event.type == event.DELETE, previous)
+        return _make(Event, (self.kv(event.kv), event.type == _DELETE, previous))

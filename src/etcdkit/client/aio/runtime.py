@@ -155,7 +155,7 @@ class AsyncHome:
     @property
     def is_here(self) -> bool:
         """Whether the caller may use its connections."""
-        return not self.is_forked and _find_loop() is self._loop
+        return os.getpid() == self._pid and _find_loop() is self._loop
 
     @property
     def stands_still(self) -> bool:

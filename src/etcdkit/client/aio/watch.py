@@ -6,6 +6,7 @@ have dropped a response, so the watcher is replaced by one that starts after the
 
 from __future__ import annotations
 
+import threading
 from collections import deque
 from collections.abc import AsyncIterator, Generator
 from contextlib import contextmanager
@@ -24,6 +25,7 @@ from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import Space
 from etcdkit.client.values import Event
+from etcdkit.pb import kv_pb2
 
 
 class AsyncWatch:
@@ -56,8 +58,11 @@ class AsyncWatch:
         self._space = space
         self._resumes = resumes or client is None
         self._home = AsyncHome()
-        self._turns = AsyncTurns()
-        self._events: deque[Event] = deque()
+        self._turns = AsyncTurns()  # for the use of the watcher
+        # For `_events` together with `revision`. Never held while waiting; reentrant for signal handlers.
+        self._guard = threading.RLock()
+        # They are converted as they are read: the garbage collector would visit a backlog of tuples again and again.
+        self._events: deque[kv_pb2.Event] = deque()
         self._has_begun = False
         self._was_interrupted = False
         self._is_entered = False
@@ -91,7 +96,7 @@ class AsyncWatch:
     async def __aiter__(self) -> AsyncIterator[Event]:
         while True:
             try:
-                event = await self.read()
+                event = self._take() or await self.read()
             except Closed:
                 return
             yield event
@@ -105,35 +110,51 @@ class AsyncWatch:
             change = await changes.read(timeout=60)
         ```
         """
+        deadline = deadline_after(to_timeout(timeout))
+        while (event := self._take()) is None:
+            await self._fill(deadline)
+        return event
+
+    def _take(self) -> Event | None:
+        """Return the next change, if it has arrived."""
         self._check_home()
-        timeout = to_timeout(timeout)
-        deadline = deadline_after(timeout)
-        ticket, taken = object(), None
+        if self._is_closed:
+            raise Closed
+        events, taken = self._events, None
+        try:
+            with self._guard:
+                if not events:
+                    return None
+                event = self._space.event(events[0])
+                # No signal handler runs between these two lines, but one may run at the end of `popleft()`.
+                taken = events[0]
+                del events[0]
+                revision = event.kv.mod_revision
+                # The changes of a transaction share a revision, and arrive together.
+                self.revision = revision - 1 if events and events[0].kv.mod_revision == revision else revision
+        except BaseException:
+            if taken is not None:
+                with self._guard:
+                    events.appendleft(taken)
+                    self.revision = taken.kv.mod_revision - 1
+            raise
+        return event
+
+    async def _fill(self, deadline: float | None) -> None:
+        """Wait until changes have arrived. Another reader may take them first."""
+        ticket = object()
         try:
             try:
-                if not await self._turns.take(timeout, ticket):
+                if not await self._turns.take(seconds_until(deadline), ticket):
                     raise TimeoutError("another reader has waited for the next change all the time")
-                if self._is_closed:
-                    raise Closed
-                if not self._events:
+                if not (self._events or self._is_closed):
                     with self._using_watcher():
                         await self._wait_events(deadline)
-                # No signal handler runs between these two lines, but one may run at the end of `popleft()`.
-                taken = self._events[0]
-                del self._events[0]
-                revision = taken.kv.mod_revision
-                # The changes of a transaction share a revision, and arrive together.
-                has_more = bool(self._events) and self._events[0].kv.mod_revision == revision
-                self.revision = revision - 1 if has_more else revision
             finally:
                 self._turns.leave(ticket)
         except BaseException:
-            if taken is not None:
-                self._events.appendleft(taken)
-                self.revision = taken.kv.mod_revision - 1
             self._turns.leave(ticket)  # the first call may be what was interrupted
             raise
-        return taken
 
     @contextmanager
     def _using_watcher(self) -> Generator[None, None, None]:
@@ -153,7 +174,8 @@ class AsyncWatch:
             raise old.state.error or Closed
         if self._client is None or not self._resumes:
             raise EtcdError("a read was interrupted: make a new watch with client.watch(..., since=watch.revision + 1)")
-        kept = self._events[-1].kv.mod_revision if self._events else self.revision
+        with self._guard:
+            kept = self._events[-1].kv.mod_revision if self._events else self.revision
         new = self._client.open_watch(old.state.request_after(kept))
         new.supervise(old.state.newest)
         self._watcher = new
@@ -185,19 +207,21 @@ class AsyncWatch:
             raise self._end or Closed
         if update.error is not None and not self._resumes:
             raise explain(update.error)
-        self._events.extend(list(map(self._space.event, update.response.events)))  # all or none
+        self._events.extend(update.response.events[:])  # all or none
         self._note_start()
 
     def _note_start(self) -> None:
         """A watch "from now" learns from the cluster which revision that is, and a quiet one how far it has come."""
-        if not self._events:
-            self.revision = max(self._watcher.revision, self.revision)
+        with self._guard:
+            if not self._events:
+                self.revision = max(self._watcher.revision, self.revision)
 
     def _check_home(self) -> None:
+        if self._home.is_here:
+            return
         if self._home.is_forked:
             raise EtcdError("the watch belongs to the parent process: make a new one with client.watch()")
-        if not self._home.is_here:
-            raise RuntimeError("the watch belongs to another event loop: make a new one with client.watch()")
+        raise RuntimeError("the watch belongs to another event loop: make a new one with client.watch()")
 
     async def _begin(self) -> None:
         """Wait until the cluster watches. Raise Unreachable if that takes longer than the timeout."""
