@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import cache
 from typing import Final
 
 from etcdkit.base.disk.space import UNKNOWN_BYTES, free_bytes, reserve_for
@@ -136,6 +137,7 @@ def soft_limit(which: int) -> float:
     return float(2**64 if limit is None else limit)
 
 
+@cache  # the paths are those of the RPC table
 def method_labels(path: bytes) -> Labels:
     """Return (grpc_type, grpc_service, grpc_method) of a path such as /etcdserverpb.KV/Put."""
     service, _, method = path.decode().lstrip("/").rpartition("/")

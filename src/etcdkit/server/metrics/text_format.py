@@ -4,6 +4,8 @@ The writer of prometheus_client prints 1 as 1.0, renames counters and adds `_cre
 `etcd_mvcc_put_total 2` would not find it.
 
 Families are sorted by name, a family's samples keep their order, and labels are sorted by name, with `le` last.
+
+Most of a line is the same at each scrape. So the heads of lines, which are all but the value, are cached.
 """
 
 from __future__ import annotations
@@ -11,7 +13,10 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
-from typing import Final, Literal
+from functools import lru_cache
+from itertools import accumulate
+from operator import add
+from typing import Final, Literal, NamedTuple
 
 from prometheus_client import GCCollector, PlatformCollector, ProcessCollector
 from prometheus_client.core import CollectorRegistry, Metric
@@ -30,6 +35,14 @@ CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 EXPONENT_MIN: Final = -4
 EXPONENT_MAX: Final = 6
 PLAIN_BELOW: Final = 10**EXPONENT_MAX
+# A member has about 1,200 children; 100 of them are histograms.
+CACHED_CHILDREN_MAX: Final = 4096
+CACHED_NUMBERS_MAX: Final = 1024
+
+
+class FamilyText(NamedTuple):
+    name: str
+    text: str  # empty if the family has no samples
 
 
 class MetricsPage:
@@ -40,43 +53,54 @@ class MetricsPage:
         for collector in (ProcessCollector, PlatformCollector, GCCollector):
             collector(registry=self._process)
 
-    def text(self, families: Iterable[Metric]) -> bytes:
-        return write_text([*(family for family in families if family.samples), *self._process.collect()])
+    def text(self, families: Iterable[FamilyText]) -> bytes:
+        shown = sorted([*families, *map(write_collected, self._process.collect())])
+        return "".join([family.text for family in shown]).encode()
 
 
-def build_family(name: str, kind: Kind, help_text: str, value: MetricValue, label_names: Labels = ()) -> Metric:
-    family = Metric(name, help_text, kind)
-    if isinstance(value, Mapping):
-        value = sorted(value.items())
-    if isinstance(value, Sequence):
-        for labels, child in value:
-            _add_child(family, dict(zip(label_names, labels, strict=True)), child)
-    elif value is not None:
-        _add_child(family, {}, value)
-    return family
-
-
-def _add_child(family: Metric, labels: dict[str, str], child: Child) -> None:
-    if not isinstance(child, Histogram):
-        family.add_sample(family.name, labels, child)
-        return
-    total = 0
-    for bound, count in zip((*child.bounds, float("inf")), child.counts, strict=True):
-        total += count
-        family.add_sample(family.name + "_bucket", {**labels, "le": format_float(bound)}, total)
-    family.add_sample(family.name + "_sum", labels, child.sum)
-    family.add_sample(family.name + "_count", labels, total)
-
-
-def write_text(families: Iterable[Metric]) -> bytes:
+def build_family(name: str, kind: Kind, help_text: str, value: MetricValue, label_names: Labels = ()) -> FamilyText:
     lines: list[str] = []
-    for family in sorted(families, key=_shown_name):
-        name = _shown_name(family)
-        lines.append(f"# HELP {name} {_escape_help(family.documentation)}")
-        lines.append(f"# TYPE {name} {_shown_type(family)}")
-        for sample in family.samples:
-            lines.append(f"{sample.name}{_labels(sample.labels)} {format_float(sample.value)}")
-    return ("\n".join(lines) + "\n").encode()
+    for labels, child in _list_children(value):
+        if isinstance(child, Histogram):
+            totals = list(accumulate(child.counts))
+            heads = _histogram_heads(name, label_names, labels, child.bounds)
+            lines += map(add, heads, map(format_float, (*totals, child.sum, totals[-1])))
+        else:
+            lines.append(_cached_head(name, label_names, labels) + format_float(child))
+    return _join_family(name, kind, help_text, lines)
+
+
+def write_collected(family: Metric) -> FamilyText:
+    """Write a family of prometheus_client."""
+    lines = [
+        _head(sample.name, tuple(sample.labels), tuple(sample.labels.values())) + format_float(sample.value)
+        for sample in family.samples
+    ]
+    return _join_family(_shown_name(family), _shown_type(family), family.documentation, lines)
+
+
+def _list_children(value: MetricValue) -> Sequence[tuple[Labels, Child]]:
+    if isinstance(value, (int, float, Histogram)):
+        return [((), value)]
+    return sorted(value.items()) if isinstance(value, Mapping) else value or ()
+
+
+def _join_family(name: str, kind: str, help_text: str, lines: list[str]) -> FamilyText:
+    comments = f"# HELP {name} {_escape_help(help_text)}\n# TYPE {name} {kind}"
+    return FamilyText(name, "\n".join([comments, *lines, ""]) if lines else "")
+
+
+def _head(name: str, label_names: Labels, labels: Labels) -> str:
+    return f"{name}{_labels(dict(zip(label_names, labels, strict=True)))} "
+
+
+_cached_head: Final = lru_cache(maxsize=CACHED_CHILDREN_MAX)(_head)
+
+
+@lru_cache(maxsize=CACHED_CHILDREN_MAX)
+def _histogram_heads(name: str, label_names: Labels, labels: Labels, bounds: tuple[float, ...]) -> list[str]:
+    buckets = [_head(f"{name}_bucket", (*label_names, "le"), (*labels, format_float(le))) for le in (*bounds, math.inf)]
+    return [*buckets, _head(f"{name}_sum", label_names, labels), _head(f"{name}_count", label_names, labels)]
 
 
 def _shown_name(family: Metric) -> str:
@@ -109,6 +133,7 @@ def _escape_help(text: str) -> str:
     return text.replace("\\", "\\\\").replace("\n", "\\n")
 
 
+@lru_cache(maxsize=CACHED_NUMBERS_MAX)
 def format_float(value: float) -> str:
     """Return the shortest text that is parsed as `value`, in Go's format."""
     if math.isnan(value):

@@ -11,7 +11,7 @@ from collections.abc import Callable
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from prometheus_client.core import CounterMetricFamily, Metric
+from prometheus_client.core import CounterMetricFamily
 from prometheus_client.parser import text_string_to_metric_families
 
 from etcdkit.embed.ops import ServerOps
@@ -19,7 +19,7 @@ from etcdkit.server.metrics.families import FAMILIES
 from etcdkit.server.metrics.histogram import Histogram, exponential_buckets
 from etcdkit.server.metrics.readers import method_labels, time_methods
 from etcdkit.server.metrics.source import APPLY_BUCKETS, DISK_BUCKETS
-from etcdkit.server.metrics.text_format import format_float, write_text
+from etcdkit.server.metrics.text_format import build_family, format_float, write_collected
 from tests.support.event_loop import run
 from tests.support.reference import REPOSITORY
 from tests.support.server.running_server import running_server
@@ -184,14 +184,29 @@ def test_prometheus_reads_it(server) -> None:
 def test_counters_of_prometheus_client_keep_their_total() -> None:
     family = CounterMetricFamily("x", "help\nof \\ x", value=1)
 
-    assert write_text([family]) == b"# HELP x_total help\\nof \\\\ x\n# TYPE x_total counter\nx_total 1\n"
+    assert write_collected(family).text == "# HELP x_total help\\nof \\\\ x\n# TYPE x_total counter\nx_total 1\n"
 
 
 def test_label_values_are_escaped() -> None:
-    family = Metric("x", "", "gauge")
-    family.add_sample("x", {"l": 'a"b\\c\n'}, 1)
+    family = build_family("x", "gauge", "", {('a"b\\c\n',): 1}, ("l",))
 
-    assert write_text([family]).splitlines()[-1] == b'x{l="a\\"b\\\\c\\n"} 1'
+    assert family.text.splitlines()[-1] == 'x{l="a\\"b\\\\c\\n"} 1'
+
+
+def test_each_scrape_has_the_present_values() -> None:
+    histogram = Histogram((0.5, 2.0))
+    for count in (1, 2):
+        histogram.observe(1.5)
+
+        lines = build_family("x", "histogram", "", {("b", "a"): histogram}, ("to", "from")).text.splitlines()
+
+        assert lines[2:] == [
+            'x_bucket{from="a",to="b",le="0.5"} 0',
+            f'x_bucket{{from="a",to="b",le="2"}} {count}',
+            f'x_bucket{{from="a",to="b",le="+Inf"}} {count}',
+            f'x_sum{{from="a",to="b"}} {1.5 * count:g}',
+            f'x_count{{from="a",to="b"}} {count}',
+        ]
 
 
 @pytest.mark.parametrize(
