@@ -32,7 +32,7 @@ STORE_BUGS = {
         needs=lambda settings: settings.auth_share > 0.1,
     ),
     "a range ignores its filters": Bug(
-        patch=Patch(RangeQuery, "_passes", lambda self, kv: True), needs=lambda settings: settings.option_share > 0.5
+        patch=Patch(RangeQuery, "_passes", lambda self, state: True), needs=lambda settings: settings.option_share > 0.5
     ),
     "a compaction leaves records on disk": Bug(
         patch=Patch(Compaction, "_take_oldest", lambda self: right_take_oldest(self)[1:]),

@@ -2,6 +2,8 @@
 
 The order of fields is Go's: key, create_revision, mod_revision, version, value, lease. Zeros are left out. HashKV
 agrees with Go members only if the bytes are equal.
+
+mypyc compiles a format that has only `%b` to one allocation and its copies. That is much faster than `join`.
 """
 
 from __future__ import annotations
@@ -10,7 +12,6 @@ from typing import Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.varint import LAST_GROUPS, decode_varint, encode_varint
-from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.state.mvcc import tags
 from etcdkit.state.mvcc.answer import pack
 
@@ -23,6 +24,7 @@ _VALUE_PREFIX: Final = [tags.KV_VALUE + encode_varint(size) for size in range(_C
 _KEY_TAG: Final = tags.KV_KEY[0]
 _CREATE_REVISION_TAG: Final = tags.KV_CREATE_REVISION[0]
 _VERSION_TAG: Final = tags.KV_VERSION[0]
+_VALUE_TAG: Final = tags.KV_VALUE[0]
 _LEASE_TAG: Final = tags.KV_LEASE[0]
 # Protobuf's wire types, in the lowest three bits of a tag.
 _VARINT: Final = 0
@@ -34,7 +36,11 @@ def encode_key_value(key: bytes, created: int, modified: int, version: int, valu
     key_size = len(key)
     value_size = len(value)
     modified_varint = encode_varint(modified)
-    parts = [
+    if value_size < _CACHED_SIZES:
+        value_prefix = _VALUE_PREFIX[value_size] if value_size else b""
+    else:
+        value_prefix = field_prefix(tags.KV_VALUE, value_size)
+    return b"%b%b%b%b%b%b%b%b%b%b%b" % (
         _KEY_PREFIX[key_size] if key_size < 256 else field_prefix(tags.KV_KEY, key_size),
         key,
         tags.KV_CREATE_REVISION,
@@ -43,14 +49,10 @@ def encode_key_value(key: bytes, created: int, modified: int, version: int, valu
         modified_varint,
         tags.KV_VERSION,
         LAST_GROUPS[version] if version < 16384 else encode_varint(version),
-    ]
-    if value_size:
-        is_cached = value_size < _CACHED_SIZES
-        parts.append(_VALUE_PREFIX[value_size] if is_cached else field_prefix(tags.KV_VALUE, value_size))
-        parts.append(value)
-    if lease_id:
-        parts.append(tags.KV_LEASE + encode_varint(lease_id))
-    return b"".join(parts)
+        value_prefix,
+        value,
+        tags.KV_LEASE + encode_varint(lease_id) if lease_id else b"",
+    )
 
 
 def encode_tombstone(key: bytes) -> bytes:
@@ -63,7 +65,7 @@ def encode_tombstone(key: bytes) -> bytes:
 
 def delete_event(stored: bytes, revision: int) -> bytes:
     """Return the KeyValue of a deletion's event, made from the stored one."""
-    return stored + tags.KV_MOD_REVISION + encode_varint(revision)
+    return b"%b%b%b" % (stored, tags.KV_MOD_REVISION, encode_varint(revision))
 
 
 def key_of(stored: bytes) -> bytes:
@@ -115,13 +117,17 @@ def field_prefix(tag: bytes, size: int) -> bytes:
     return tag + encode_varint(size)
 
 
-def without_value(stored: bytes, drops_lease: bool = False) -> bytes:
-    """Return a KeyValue without its value, as keys_only asks."""
-    kv = KeyValue.FromString(stored)
-    kv.ClearField("value")
-    if drops_lease:
-        kv.ClearField("lease")
-    return kv.SerializeToString()
+def value_of(stored: bytes) -> bytes:
+    """Return the value of a stored KeyValue."""
+    position = 0
+    while position < len(stored):
+        tag = stored[position]
+        number, position = decode_varint(stored, position + 1)
+        if tag == _VALUE_TAG:
+            return stored[position : position + number]
+        if tag == _KEY_TAG:
+            position += number
+    return b""
 
 
 def kvs_prefix(size: int) -> bytes:

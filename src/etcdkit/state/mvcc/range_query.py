@@ -12,25 +12,23 @@ Upstream: etcdserver/apply.go, applierV3backend.Range.
 
 from __future__ import annotations
 
-from heapq import heappop, heappush
 from typing import Any, Final
 
 from etcdkit.base.varint import encode_varint
-from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.rpc_pb2 import RangeRequest
-from etcdkit.state.mvcc.answer import SLICE_BYTES, Steps
+from etcdkit.state.mvcc.answer import Steps
+from etcdkit.state.mvcc.key_state import KeyState
+from etcdkit.state.mvcc.ranking import Ranking
 from etcdkit.state.mvcc.tags import RANGE_COUNT, RANGE_MORE
 
 _NONE: Final = RangeRequest.NONE
 _ASCEND: Final = RangeRequest.ASCEND
 _DESCEND: Final = RangeRequest.DESCEND
 _KEY: Final = RangeRequest.KEY
-_SORT_FIELDS: Final[dict[int, str]] = {
-    RangeRequest.VERSION: "version",
-    RangeRequest.CREATE: "create_revision",
-    RangeRequest.MOD: "mod_revision",
-    RangeRequest.VALUE: "value",
-}
+_VERSION: Final = RangeRequest.VERSION
+_CREATE: Final = RangeRequest.CREATE
+_MOD: Final = RangeRequest.MOD
+_VALUE: Final = RangeRequest.VALUE
 _MORE: Final = RANGE_MORE + encode_varint(True)
 
 
@@ -42,22 +40,26 @@ class RangeQuery:
         target: int = request.sort_target
         self.limit: int = max(request.limit, 0)  # 0: no limit
         self.keys_only: bool = request.keys_only
-        self._request = request
+        self._target = target
         self._is_filtered = has_filters(request)
-        self._is_descending: bool = order == _DESCEND
+        # 0: no bound.
+        self._modified_min: int = request.min_mod_revision if self._is_filtered else 0
+        self._modified_max: int = request.max_mod_revision if self._is_filtered else 0
+        self._created_min: int = request.min_create_revision if self._is_filtered else 0
+        self._created_max: int = request.max_create_revision if self._is_filtered else 0
         # An unknown order or target sorts nothing.
-        self._sort_field = _SORT_FIELDS.get(target, "") if order in (_NONE, _ASCEND, _DESCEND) else ""
-        self._is_reversed: bool = self._is_descending and target == _KEY
-        self.is_sorted = self._is_reversed or self._sort_field != ""
-        self.needs_kvs = self._is_filtered or self._sort_field != ""
-        self.needs_values = self._sort_field == "value"
+        is_ranked = target in (_VERSION, _CREATE, _MOD, _VALUE) and order in (_NONE, _ASCEND, _DESCEND)
+        self._ranking = Ranking(self.limit, order == _DESCEND) if is_ranked else None
+        self._is_reversed: bool = order == _DESCEND and target == _KEY
+        self.is_sorted = self._is_reversed or is_ranked
+        self.needs_values: bool = is_ranked and target == _VALUE
+        self.needs_states = self.keys_only or self._is_filtered or (is_ranked and not self.needs_values)
         ends_early = not self.is_sorted or (order == _NONE and not self._is_filtered)
         # One match more than the limit shows that there are more. 0: the whole range is needed.
         self._matches_max = self.limit + 1 if self.limit and ends_early else 0
         self.seen = 0
         self._matches = 0
-        self._backwards: list[bytes] = []  # the selection, its last item first
-        self._heap: list[Any] = []  # (rank, -position, size of the rank, item); the top comes last in the response
+        self._backwards: list[bytes] = []  # the selection of a reversed query, its last item first
 
     @property
     def fetch_limit(self) -> int:
@@ -73,18 +75,34 @@ class RangeQuery:
     def has_more(self) -> bool:
         return 0 < self.limit < self._matches
 
-    def add(self, items: list[bytes], kvs: list[bytes]) -> list[bytes]:
-        """Take the next items, and their KeyValues if it `needs_kvs`. Return those that come next in the response.
+    def filter(self, states: list[KeyState]) -> list[KeyState]:
+        """Take the states of the next keys, if it `needs_states`. Return those that must be given to `add`."""
+        if not self._is_filtered:
+            return states
+        passed = [state for state in states if self._passes(state)]
+        self.seen += len(states) - len(passed)
+        return passed
 
-        If it `is_sorted`, that is known only at the end: see `sorted_steps`.
+    def rank(self, states: list[KeyState]) -> list[int]:
+        """Return the numbers by which these keys are sorted, if there are any."""
+        if self._target == _MOD:
+            return [state.modified for state in states]
+        if self._target == _CREATE:
+            return [state.created for state in states]
+        return [state.version for state in states] if self._target == _VERSION else []
+
+    def add(self, items: list[bytes], ranks: list[Any]) -> list[bytes]:
+        """Take the next items, with their values or the result of `rank`. Return those that come next in the response.
+
+        If it `is_sorted`, that is known only at the end: `merge_steps` should follow, and at last `sorted_steps`.
         """
         self.seen += len(items)
-        if self._sort_field:
-            for at, item in enumerate(items):
-                self._rank(item, KeyValue.FromString(kvs[at]))
+        if self._ranking is not None:
+            if self._matches_max:
+                items = items[: self._matches_max - self._matches]
+            self._matches += len(items)
+            self._ranking.add(items, ranks)
             return []
-        if self._is_filtered:
-            items = [item for at, item in enumerate(items) if self._passes(KeyValue.FromString(kvs[at]))]
         room = max(self.limit - self._matches, 0)
         self._matches += len(items)
         if not self._is_reversed:
@@ -94,51 +112,22 @@ class RangeQuery:
             del self._backwards[: -self.limit]
         return []
 
+    def merge_steps(self, slice_kvs: int) -> Steps[None]:
+        """Drop items that cannot be in the response any more."""
+        if self._ranking is not None:
+            yield from self._ranking.merge_steps(slice_kvs)
+
     def sorted_steps(self, slice_kvs: int) -> Steps[list[bytes]]:
         """Return the selection of a query that `is_sorted`, its last item first."""
-        work_bytes = 0
-        while self._heap:
-            _, _, size, item = heappop(self._heap)
-            self._backwards.append(item)
-            work_bytes += SLICE_BYTES // slice_kvs + size
-            if work_bytes > SLICE_BYTES:
-                work_bytes = 0
-                yield
-        return self._backwards
+        return self._backwards if self._ranking is None else (yield from self._ranking.take_steps(slice_kvs))
 
-    def _rank(self, item: bytes, kv: KeyValue) -> None:
-        if self.is_complete or (self._is_filtered and not self._passes(kv)):
-            return
-        self._matches += 1
-        rank: Any = getattr(kv, self._sort_field)
-        size = len(rank) if self.needs_values else 0
-        if not self._is_descending:
-            rank = _Inverted(rank) if self.needs_values else -rank
-        heappush(self._heap, (rank, -self._matches, size, item))
-        if self.has_more:
-            heappop(self._heap)
-
-    def _passes(self, kv: KeyValue) -> bool:
-        request = self._request
+    def _passes(self, state: KeyState) -> bool:
         return not (
-            (request.max_mod_revision and kv.mod_revision > request.max_mod_revision)
-            or (request.min_mod_revision and kv.mod_revision < request.min_mod_revision)
-            or (request.max_create_revision and kv.create_revision > request.max_create_revision)
-            or (request.min_create_revision and kv.create_revision < request.min_create_revision)
+            (self._modified_max != 0 and state.modified > self._modified_max)
+            or state.modified < self._modified_min
+            or (self._created_max != 0 and state.created > self._created_max)
+            or state.created < self._created_min
         )
-
-
-class _Inverted:
-    """A value in the opposite order: heapq keeps only the smallest on top."""
-
-    def __init__(self, value: bytes) -> None:
-        self.value = value
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Inverted) and self.value == other.value
-
-    def __lt__(self, other: _Inverted) -> bool:
-        return self.value > other.value
 
 
 def has_filters(request: RangeRequest) -> bool:

@@ -25,7 +25,8 @@ from etcdkit.state.mvcc import key_history
 from etcdkit.state.mvcc.answer import JOINED_BYTES, SLICE_BYTES, Content, Steps, pack, run_steps, size_of
 from etcdkit.state.mvcc.index import shard_of
 from etcdkit.state.mvcc.key_history import History
-from etcdkit.state.mvcc.key_value import add_kvs, encode_key_value, kvs_prefix, without_value
+from etcdkit.state.mvcc.key_state import KeyState, parse_state
+from etcdkit.state.mvcc.key_value import add_kvs, kvs_prefix, value_of
 from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.state.mvcc.range_query import RangeQuery, encode_tail, has_filters
 from etcdkit.state.mvcc.tags import RANGE_KVS
@@ -110,7 +111,7 @@ class ReadView:
     def _drop_unneeded(self, query: RangeQuery, keys: list[bytes], revision: int) -> list[bytes]:
         """Drop keys that cannot be in the response, if that is cheaper than to give them to the query."""
         index = self.keyspace.index
-        if not query.keys_only and not query.needs_kvs:
+        if not query.needs_states and not query.needs_values:
             return keys
         if 0 < query.fetch_limit < len(keys):  # the walk takes longer steps, because it has met deleted keys
             return index.find_existing(keys, revision, query.fetch_limit - query.seen)
@@ -123,29 +124,35 @@ class ReadView:
         self, query: RangeQuery, keys: list[bytes], revision: int, drops_lease: bool
     ) -> Steps[list[bytes]]:
         """Give keys to the query; return what it selects: records, or for keys_only the finished KeyValues."""
+        index = self.keyspace.index
+        states: list[KeyState] = []
+        if query.needs_states:
+            states = query.filter((yield from self._states_steps(keys, revision, drops_lease or not query.keys_only)))
+            keys = [state.key for state in states]
         if query.needs_values:
-            yield from self._rank_values_steps(query, self.keyspace.index.find_records(keys, revision), revision)
+            yield from self._rank_values_steps(query, index.find_records(keys, revision), states, revision)
             return []
-        if query.keys_only:
-            kvs = yield from self.keys_only_steps(keys, revision, drops_lease)
-            if not query.limit:  # otherwise most of them may be dropped
-                self.keyspace.counters.listed_bytes += size_of(kvs)
-            return query.add(kvs, kvs)
-        records = self.keyspace.index.find_records(keys, revision)
-        kvs = (yield from self.keys_only_steps(keys, revision, True)) if query.needs_kvs else []
-        return query.add(records, kvs)
+        items = (yield from _encode_steps(states)) if query.keys_only else index.find_records(keys, revision)
+        if query.keys_only and not query.limit:  # otherwise most of them may be dropped
+            self.keyspace.counters.listed_bytes += size_of(items)
+        items = query.add(items, query.rank(states))
+        if query.is_sorted:
+            yield from query.merge_steps(self.slice_kvs)
+        return items
 
-    def _rank_values_steps(self, query: RangeQuery, records: list[bytes], revision: int) -> Steps[None]:
+    def _rank_values_steps(
+        self, query: RangeQuery, records: list[bytes], states: list[KeyState], revision: int
+    ) -> Steps[None]:
         at = 0
         for stored in self._read_slices(records, revision):
-            for kv in stored:
-                query.add([without_value(kv) if query.keys_only else records[at]], [kv])
-                at += 1
-                self.spend(1, len(kv))
-                if self.is_slice_full():
+            for kvs in _split(stored):
+                end = at + len(kvs)
+                items = [state.encode() for state in states[at:end]] if query.keys_only else records[at:end]
+                query.add(items, [value_of(kv) for kv in kvs])
+                yield from query.merge_steps(self.slice_kvs)
+                at = end
+                if at < len(records):
                     yield
-            if at < len(records):
-                yield
 
     def count_steps(self, key: bytes, range_end: bytes, revision: int) -> Steps[int]:
         """Count the keys of a range, without a walk if that is possible."""
@@ -247,41 +254,46 @@ class ReadView:
 
     def keys_only_steps(self, keys: list[bytes], revision: int, drops_lease: bool) -> Steps[list[bytes]]:
         """Return the KeyValues of those `keys` that exist at `revision`, without their values."""
+        return (yield from _encode_steps((yield from self._states_steps(keys, revision, drops_lease))))
+
+    def _states_steps(self, keys: list[bytes], revision: int, drops_lease: bool) -> Steps[list[KeyState]]:
+        """Return the states of those `keys` that exist at `revision`."""
         self.keyspace.check_not_compacted(revision)
-        kvs: list[bytes] = []
-        gaps: list[int] = []  # where `kvs` has only a record so far
-        for number, batch in enumerate(_split_keys(keys)):
-            if number:
-                yield
-                self.keyspace.check_not_compacted(revision)
-            # In a loop of their own, the cache misses of the look-ups overlap.
-            shards = self.keyspace.index.histories
-            histories = [shard_of(shards, key).get(key) for key in batch]
-            for at, key in enumerate(batch):
-                kv = self._encode_newest(key, histories[at], revision, drops_lease)
-                if kv is not None:
-                    kvs.append(kv)
-                elif (record := self.keyspace.index.get(key, revision)) is not None:
-                    gaps.append(len(kvs))
-                    kvs.append(record)
+        states, gaps = self._find_states(keys, revision, drops_lease)
+        if not gaps:
+            return states
+        records = self.keyspace.index.find_records([states[at].key for at in gaps], revision)
         filled = 0
-        for some in self._read_slices([kvs[at] for at in gaps], revision):
+        for some in self._read_slices(records, revision):
             for stored in some:
-                kvs[gaps[filled]] = without_value(stored, drops_lease)
+                states[gaps[filled]] = parse_state(records[filled], stored, drops_lease)
                 filled += 1
             if filled < len(gaps):
                 yield
-        return kvs
+        return states
 
-    def _encode_newest(self, key: bytes, history: History | None, revision: int, drops_lease: bool) -> bytes | None:
-        """Return None if the key does not exist, or has changed after `revision`: memory has only its newest state."""
+    def _find_states(self, keys: list[bytes], revision: int, drops_lease: bool) -> tuple[list[KeyState], list[int]]:
+        """Also return where a state has only its key, because it has changed since: memory has only the newest one."""
+        index = self.keyspace.index
+        # In a loop of their own, the cache misses of the look-ups overlap.
+        histories = [shard_of(index.histories, key).get(key) for key in keys]
+        states: list[KeyState] = []
+        gaps: list[int] = []
+        for at, key in enumerate(keys):
+            state = self._find_newest(key, histories[at], drops_lease)
+            if state is not None and state.modified <= revision:
+                states.append(state)
+            elif index.get(key, revision) is not None:
+                gaps.append(len(states))
+                states.append(KeyState(key, 0, 0, 0, 0))
+        return states, gaps
+
+    def _find_newest(self, key: bytes, history: History | None, drops_lease: bool) -> KeyState | None:
         if history is None or key_history.is_deleted(history):
             return None
         created, modified, version = key_history.describe_newest(history)
-        if modified > revision:
-            return None
         lease_id = 0 if drops_lease else shard_of(self.keyspace.lease_of, key).get(key, 0)
-        return encode_key_value(key, created, modified, version, b"", lease_id)
+        return KeyState(key, created, modified, version, lease_id)
 
     # -- slices
 
@@ -302,17 +314,29 @@ def end_of(range_end: bytes) -> bytes | None:
     return None if range_end == b"\0" else range_end
 
 
-def _split_keys(keys: list[bytes]) -> list[list[bytes]]:
-    """Return batches that each fit in a slice: keys can be as large as values."""
-    batches: list[list[bytes]] = [[]]
+def _encode_steps(states: list[KeyState]) -> Steps[list[bytes]]:
+    """Return KeyValues without values. Keys can be as large as values, so that may take several slices."""
+    kvs: list[bytes] = []
     size = 0
-    for key in keys:
+    for state in states:
         if size > SLICE_BYTES:
-            batches.append([])
             size = 0
-        batches[-1].append(key)
-        size += len(key)
-    return batches
+            yield
+        kvs.append(state.encode())
+        size += len(state.key)
+    return kvs
+
+
+def _split(kvs: list[bytes]) -> list[list[bytes]]:
+    """Return parts that each fit in a slice."""
+    parts: list[list[bytes]] = []
+    start = size = 0
+    for at, kv in enumerate(kvs):
+        size += len(kv)
+        if size > SLICE_BYTES or at == len(kvs) - 1:
+            parts.append(kvs[start : at + 1])
+            start, size = at + 1, 0
+    return parts
 
 
 def _missing(record: bytes) -> StorageError:

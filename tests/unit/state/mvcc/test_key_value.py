@@ -10,6 +10,8 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.rpc_pb2 import RangeResponse
 from etcdkit.state.mvcc import key_value
+from etcdkit.state.mvcc.key_history import PUT, pack_record
+from etcdkit.state.mvcc.key_state import parse_state
 from etcdkit.state.mvcc.tags import RANGE_KVS
 
 revisions = st.one_of(st.integers(1, 300), st.integers(16_380, 16_390), st.integers(268_435_450, 1 << 62))
@@ -69,8 +71,9 @@ def test_joined_and_without_values(value_size: int) -> None:
     pieces: list[bytes] = []
     key_value.add_kvs(pieces, RANGE_KVS, [stored, stored])
     assert RangeResponse.FromString(b"".join(pieces)) == RangeResponse(kvs=[kv, kv])
+    assert key_value.value_of(stored) == kv.value
     kv.ClearField("value")
-    assert key_value.without_value(stored) == kv.SerializeToString()
+    assert parse_state(pack_record(3, PUT, 0), stored, False).encode() == kv.SerializeToString()
 
 
 @pytest.mark.parametrize("stored", [b"\x12\x01a", b"\x0a\xff"])
