@@ -6,7 +6,7 @@ from typing import Final
 
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb.kv_pb2 import Event
-from etcdkit.state.mvcc.answer import Content, pack, size_of
+from etcdkit.state.mvcc.answer import JOINED_BYTES, Content
 from etcdkit.state.mvcc.key_history import main_of
 from etcdkit.state.mvcc.key_value import delete_event, field_prefix, key_of
 from etcdkit.state.mvcc.tags import EVENT_KV, EVENT_PREV_KV, EVENT_TYPE, WATCH_EVENTS
@@ -28,11 +28,15 @@ class Change:
 
     def encode_event(self, previous: bytes | None) -> Content:
         """Return the change as an element of WatchResponse.events. Large KeyValues are not copied."""
-        pieces = [b"", field_prefix(_DELETE_AND_KV if self.is_delete else EVENT_KV, len(self.kv_bytes)), self.kv_bytes]
-        if previous is not None:
-            pieces += [field_prefix(EVENT_PREV_KV, len(previous)), previous]
-        pieces[0] = field_prefix(WATCH_EVENTS, size_of(pieces))
-        return pack(pieces)
+        kv, kv_tag = self.kv_bytes, _DELETE_AND_KV if self.is_delete else EVENT_KV
+        kv_size = encode_varint(len(kv))
+        previous_prefix = b"" if previous is None else field_prefix(EVENT_PREV_KV, len(previous))
+        previous = previous or b""
+        size = len(kv_tag) + len(kv_size) + len(kv) + len(previous_prefix) + len(previous)
+        head = b"%b%b%b%b" % (WATCH_EVENTS, encode_varint(size), kv_tag, kv_size)
+        if size < JOINED_BYTES:
+            return b"%b%b%b%b" % (head, kv, previous_prefix, previous)
+        return [head, kv, previous_prefix, previous] if previous_prefix else [head, kv]
 
     def __repr__(self) -> str:
         kind = "delete" if self.is_delete else "put"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right
 from collections.abc import Sequence
 from operator import attrgetter
 
@@ -11,34 +11,45 @@ from etcdkit.state.watch.event import WatchEvent
 from etcdkit.state.watch.range_tree import OPEN_END
 
 
-class SortedKeys:
-    """Changes sorted by key: finds those of a key or range without a look at each change."""
+class ChangesByRange:
+    """Changes, divided at the bounds of some watched ranges: finds those of a range without a look at each change.
 
-    __slots__ = ("_changes", "_order", "_keys", "_events")
+    To sort the changes by key would cost more: usually there are far fewer ranges.
+    """
 
-    def __init__(self, changes: Sequence[Change]) -> None:
+    __slots__ = ("_changes", "_bounds", "_parts", "_events")
+
+    def __init__(self, changes: list[Change], ranges: list[tuple[bytes, bytes | None]]) -> None:
         self._changes = changes
-        self._order = sorted(range(len(changes)), key=lambda index: changes[index].key)
-        self._keys = [changes[index].key for index in self._order]
+        ends = {_end_of(key, range_end) for key, range_end in ranges}
+        self._bounds = sorted(ends | {key for key, _ in ranges})
+        # Part n has the positions of the changes with keys from bound n-1 up to, and without, bound n.
+        self._parts: list[list[int]] = [[] for _ in range(len(self._bounds) + 1)]
+        for index, change in enumerate(changes):
+            self._parts[bisect_right(self._bounds, change.key)].append(index)
         self._events: list[WatchEvent | None] = [None] * len(changes)
 
     def select(self, key: bytes, range_end: bytes | None, first_revision: int) -> list[WatchEvent]:
-        """Return the events of the range from `first_revision` on, in order."""
-        keys = self._keys
-        start = bisect_left(keys, key)
-        if range_end is None:
-            stop = bisect_left(keys, key + b"\0", start)
-        else:
-            stop = len(keys) if range_end == OPEN_END else bisect_left(keys, range_end, start)
+        """Return the events of one of the ranges from `first_revision` on, in order."""
+        start = bisect_right(self._bounds, key)
+        stop = len(self._parts) if range_end == OPEN_END else bisect_right(self._bounds, _end_of(key, range_end))
+        indexes: list[int] = []
+        for part in self._parts[start:stop]:
+            indexes += part
+        indexes.sort()
         return [
             self._events[index] or self._make(index)
-            for index in sorted(self._order[start:stop])
+            for index in indexes
             if self._changes[index].revision >= first_revision
         ]
 
     def _make(self, index: int) -> WatchEvent:
         event = self._events[index] = WatchEvent(self._changes[index])
         return event
+
+
+def _end_of(key: bytes, range_end: bytes | None) -> bytes:
+    return key + b"\0" if range_end is None else range_end
 
 
 def cut_at_revision(changes: Sequence[Change], start: int, bytes_max: int) -> int:

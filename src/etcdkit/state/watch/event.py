@@ -128,7 +128,7 @@ class Unit:
 
     def __init__(self, pieces: Sequence[Content], first_revision: int, event_count: int) -> None:
         self.pieces = pieces
-        self.size = sum(map(size_of, pieces)) + ENVELOPE_BYTES_MAX * len(pieces)
+        self.size = sum([size_of(piece) for piece in pieces]) + ENVELOPE_BYTES_MAX * len(pieces)
         self.first_revision = first_revision
         self.event_count = event_count
 
@@ -146,7 +146,7 @@ class UnitBuilder:
         self._event_count = 0
 
     def add(self, events: list[Content]) -> None:
-        chunks = list(map(join, events))
+        chunks = [join(event) for event in events]
         self._event_count += len(chunks)
         self.size += sum(map(len, chunks))
         if self._fragment_bytes_max is None:
@@ -203,7 +203,7 @@ def encode_units(events: list[WatchEvent], bits: int, source: PreviousValues, fr
     chunks = (
         [event.encode_with_previous(source) for event in events] if bits & PREV_KV else [e.encode() for e in events]
     )
-    sizes = list(map(size_of, chunks))
+    sizes = [size_of(chunk) for chunk in chunks]
     limit = min(fragment_bytes_max, UNIT_BYTES_MAX) if bits & FRAGMENTED else UNIT_BYTES_MAX
     if sum(sizes) + ENVELOPE_BYTES_MAX <= limit:
         return [Unit((concat(chunks),), events[0].revision, len(events))]

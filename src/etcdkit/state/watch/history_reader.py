@@ -55,7 +55,7 @@ class HistoryReader:
         count = READ_CHANGES_MAX - len(rest)
         size = READ_BYTES_MAX - sum([len(change.kv_bytes) for change in rest])
         is_short = 2 * count > READ_CHANGES_MAX and 2 * size > READ_BYTES_MAX
-        if is_short and self._end <= last and not self._source.is_large_revision(self._end):
+        if is_short and self._end <= last and (self._end == first or not self._source.is_large_revision(self._end)):
             self._first, self._kept, self._kept_by_key = first, rest, {}
             found, self._end = self._source.changes_between(self._end, last + 1, count, size)
             rest.extend(found)
@@ -82,6 +82,7 @@ class HistoryReader:
         if not self._kept_by_key:
             for change in self._kept:
                 self._kept_by_key.setdefault(change.key, []).append(change)
-        changes = self._kept_by_key.get(key, [])
-        count = bisect_right(changes, revision, key=_revision_of)
-        return changes[count - 1] if count else None
+        changes = self._kept_by_key.get(key)
+        if changes is None or changes[0].revision > revision:
+            return None
+        return changes[bisect_right(changes, revision, key=_revision_of) - 1]

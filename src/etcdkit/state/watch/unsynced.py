@@ -33,7 +33,7 @@ from etcdkit.base.errors import Compacted
 from etcdkit.base.host.memory_limit import UNLIMITED_BYTES
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import Backlog
-from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision
+from etcdkit.state.watch.change_list import ChangesByRange, cut_at_revision
 from etcdkit.state.watch.delivery import JOINED_BYTES_MAX, OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
 from etcdkit.state.watch.event import LARGE_PREVIOUS_BYTES, PREV_KV, ChangeSource, Unit, WatchEvent, load_previous
 from etcdkit.state.watch.history_reader import HistoryReader
@@ -291,7 +291,7 @@ class UnsyncedWatchers:
             groups = dict.fromkeys([_group_of(watcher) for watcher in members if watcher.state == UNSYNCED])
             if not groups:
                 return
-            by_key = SortedKeys(changes)
+            by_key = ChangesByRange(changes, [(key, end) for key, end, _ in groups])
             for key, end, bits in groups:
                 if (key, end, bits) not in large.postponed:
                     yield from large.add_steps((key, end, bits), by_key.select(key, end, large.revision), bits)
@@ -380,7 +380,7 @@ class UnsyncedWatchers:
             self._watchers.appendleft(oldest)
         self._prefers_oldest = not self._prefers_oldest
         members: list[Watcher] = []
-        changes: Sequence[Change] = ()
+        changes: list[Change] = []
         first = last = 0
         is_large = False
         for _ in range(min(len(self._watchers), SYNC_WATCHERS_MAX)):
@@ -425,8 +425,8 @@ class UnsyncedWatchers:
             return True
         return False
 
-    def _move_watchers(self, members: list[Watcher], changes: Sequence[Change], last: int) -> None:
-        by_key = SortedKeys(changes)
+    def _move_watchers(self, members: list[Watcher], changes: list[Change], last: int) -> None:
+        by_key = ChangesByRange(changes, [(watcher.key, watcher.range_end) for watcher in members])
         made: dict[tuple[bytes, bytes | None, int, int], tuple[list[Unit], int]] = {}
         put_bytes = 0
         for watcher in members:
