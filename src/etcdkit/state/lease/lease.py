@@ -51,6 +51,11 @@ class Lease:
             if isinstance(self.keys, set) and len(self.keys) > FEW_KEYS:
                 self.keys = SortedList(self.keys)
 
+    def take_keys(self) -> Iterable[bytes]:
+        """Detach all keys at once, and return them in order."""
+        keys, self.keys = self.keys, set()
+        return sorted(keys) if isinstance(keys, set) else keys
+
     def keys_from(self, start: bytes) -> list[bytes]:
         """Return the first few keys from `start` on, in order. The lease must have more than FEW_KEYS."""
         assert isinstance(self.keys, SortedList)

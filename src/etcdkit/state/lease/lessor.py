@@ -60,7 +60,7 @@ class LeasedKeys(Protocol):
         """Return (lease id, key) of all keys that are attached to a lease."""
 
     def delete_keys_steps(self, keys: Iterable[bytes], /) -> Generator[None, None, Answer]:
-        """Delete those of `keys` that exist, sorted, in one revision; yield between slices."""
+        """Delete those of the sorted `keys` that exist, in one revision; yield between slices."""
 
 
 def minimum_ttl_seconds(election_timeout_seconds: float) -> int:
@@ -183,7 +183,7 @@ class Lessor:
         if lease.keys:
             assert self._store is not None
             self._report_revoke(lease)
-            yield from self._store.delete_keys_steps(lease.keys)
+            yield from self._store.delete_keys_steps(lease.take_keys())
         del self._leases[lease_id]
         self._backend.delete(buckets.LEASE, encode_lease_key(lease_id))
         self.revoked_count += 1

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from time import sleep
-from typing import Final, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.state.mvcc import key_history
@@ -31,12 +31,14 @@ from etcdkit.state.mvcc.key_history import (
     History,
     bound_after,
     main_of,
-    pack_head,
     pack_head_into,
     unpack_head,
 )
 from etcdkit.state.mvcc.key_order import KeyOrder
 from etcdkit.state.mvcc.recent_keys import RecentKeys
+
+if TYPE_CHECKING:
+    from mypy_extensions import i64
 
 # Higher than every revision, and small enough to be a machine integer in compiled code.
 NEWEST: Final = 1 << 60
@@ -62,7 +64,8 @@ def make_shards() -> list[dict[bytes, Value]]:
 def shard_of(shards: list[dict[bytes, Value]], key: bytes) -> dict[bytes, Value]:
     """Return the part where a key belongs."""
     # The lowest bits choose the place within a dict: with them, keys of one shard would collide there.
-    return shards[(hash(key) >> 32) & (SHARDS - 1)]
+    hashed: i64 = hash(key)  # as an `int`, every second hash is a long integer, which is slow in compiled code
+    return shards[(hashed >> 32) & (SHARDS - 1)]
 
 
 class Index:
@@ -98,13 +101,11 @@ class Index:
             self.created.add(key, main)
             return main, 1
         if type(history) is bytes:
-            created = main_of(history)
-            grown = bytearray(pack_head(created, 0))
-            grown += history
+            grown = key_history.widen(history)
             grown += record
             histories[key] = grown
             self.content_bytes += HEAD_BYTES
-            return created, 2
+            return main_of(history), 2
         if history[LAST_KIND] == TOMBSTONE:
             self.dead.remove(key)
             self.created.add(key, main)

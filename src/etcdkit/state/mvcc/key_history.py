@@ -34,6 +34,7 @@ TOMBSTONE: Final = 0x74
 LAST_KIND: Final = -9
 
 _HEAD: Final = Struct(">Qq")
+_NO_OFFSET: Final = bytes(8)
 _RECORD: Final = Struct(">QBQ")
 _MAIN: Final = Struct(">Q")
 pack_head: Final = _HEAD.pack
@@ -70,7 +71,7 @@ def begin_deleted(record: bytes) -> History:
 
 def widen(history: bytes) -> bytearray:
     """Return the history of a single put as a bytearray, which can grow."""
-    return bytearray(pack_head(main_of(history), 0)) + history
+    return bytearray(b"%b%b%b" % (history[:8], _NO_OFFSET, history))
 
 
 def extend(history: History, record: bytes, created: int, version: int) -> History:
@@ -151,7 +152,7 @@ def compact(history: History, bound: bytes, main: int, limit: int) -> tuple[Hist
 def disk_key(record: bytes) -> bytes:
     """Return the key of a record in the bucket `key`: for a tombstone, the mark is at the end."""
     if record[8] == TOMBSTONE:
-        return record[:8] + b"_" + record[9:] + b"t"
+        return b"%b_%bt" % (record[:8], record[9:])
     return record
 
 

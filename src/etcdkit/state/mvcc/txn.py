@@ -225,5 +225,5 @@ def _add_response(parts: list[bytes], kind: int, revision: int, content: Content
 
 def _open_field(kind: int, size: int) -> bytes:
     """Return the bytes before a response of `size` bytes: its ResponseOp, in the field `responses`."""
-    inner = field_prefix(_OP_TAGS[kind], size)
-    return field_prefix(tags.TXN_RESPONSES, len(inner) + size) + inner
+    tag, length = _OP_TAGS[kind], encode_varint(size)
+    return b"%b%b%b%b" % (tags.TXN_RESPONSES, encode_varint(len(tag) + len(length) + size), tag, length)

@@ -190,18 +190,19 @@ def read_nested(span: Span, ops_max: int = NO_LIMIT) -> TxnPlan:
     extra = EXTRA_FIELDS_MAX if is_new else NO_LIMIT
     data = span.data
     compares: list[Compare] = []
-    branches: dict[int, list[Op]] = {_SUCCESS: [], _FAILURE: []}
+    success: list[Op] = []
+    failure: list[Op] = []
     try:
         for number, start, stop in _fields(data, span.start, span.stop, 3 * ops_max + extra, _FAILURE if is_new else 0):
             if number == _COMPARE:
                 compares.append(_parse(Compare, data[start:stop], is_new))
-            elif number in branches:
-                branches[number].append(_read_op(data, start, stop, 1 + extra, is_new))
+            elif number in (_SUCCESS, _FAILURE):
+                (success if number == _SUCCESS else failure).append(_read_op(data, start, stop, 1 + extra, is_new))
     except (DecodeError, ValueError) as error:
         raise malformed() from error
-    if max(len(compares), len(branches[_SUCCESS]), len(branches[_FAILURE])) > ops_max:
+    if len(compares) > ops_max or len(success) > ops_max or len(failure) > ops_max:
         raise TooManyOps
-    return TxnPlan(compares, branches[_SUCCESS], branches[_FAILURE])
+    return TxnPlan(compares, success, failure)
 
 
 def _ops_of(messages: list[RequestOp]) -> list[Op]:
@@ -236,9 +237,11 @@ def _parse(kind: Any, data: bytes, is_new: bool) -> Any:
         return parse_logged(kind, data)
     message = kind.FromString(data)
     unknown: Any = UnknownFieldSet(message)
-    if len(unknown) > EXTRA_FIELDS_MAX:
+    count = len(unknown)
+    if count > EXTRA_FIELDS_MAX:
         raise TooManyOps
-    for field in unknown:
+    for at in range(count):  # an iteration would end with an IndexError, which is slow
+        field = unknown[at]
         if field.field_number in kind.DESCRIPTOR.fields_by_number:
             raise ValueError(f"field {field.field_number} has wire type {field.wire_type}")
     return message

@@ -16,8 +16,7 @@ Upstream: mvcc.TxnWrite; mvcc/kvstore_txn.go.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from heapq import merge
+from collections.abc import Iterable
 from itertools import chain, islice
 
 from etcdkit.base.errors import KeyNotFound, LeaseNotFound
@@ -179,14 +178,8 @@ class SlicedWriteTxn(WriteTxn):
         return _deleted(count, previous)
 
     def delete_keys_steps(self, keys: Iterable[bytes]) -> Steps[Content]:
-        """Delete those of `keys` that exist, in sorted order. All of them are read before the first is deleted."""
-        runs: list[Iterator[bytes]] = []
-        rest = iter(keys)
-        while run := sorted(islice(rest, self.slice_kvs), reverse=True):
-            runs.append(_pop_all(run))
-            if len(run) == self.slice_kvs:
-                yield
-        ordered = iter(merge(*runs))
+        """Delete those of `keys` that exist. They must be sorted."""
+        ordered = iter(keys)
         while some := list(islice(ordered, self.slice_kvs)):
             self.keyspace.counters.deletes += self.delete(some)
             if len(some) == self.slice_kvs:
@@ -216,9 +209,3 @@ class SlicedWriteTxn(WriteTxn):
 
 def _deleted(count: int, previous: list[bytes]) -> Content:
     return pack([DELETE_DELETED + encode_varint(count), *previous]) if count else b""
-
-
-def _pop_all(keys: list[bytes]) -> Iterator[bytes]:
-    """Yield the keys from the last to the first, and remove them: to free all at the end would be a pause."""
-    while keys:
-        yield keys.pop()

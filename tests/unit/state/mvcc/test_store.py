@@ -299,10 +299,10 @@ def test_reading_back_gives_the_same_index(tmp_path: Path) -> None:
 
 def test_revoking_takes_few_turns_because_all_writes_wait_for_it(tmp_path):
     with open_store(tmp_path) as store:
-        keys = [b"%d" % number for number in range(2 * store.slice_kvs - 1)]
+        keys = sorted(b"%d" % number for number in range(2 * store.slice_kvs - 1))
         for key in keys:
             store.put(key, b"1")
         revision = store.current_revision
 
-        assert [store.current_revision for _ in store.delete_keys_steps(keys)] == [revision] * 2
+        assert [store.current_revision for _ in store.delete_keys_steps(keys)] == [revision]
         assert (store.current_revision, store.keys_total) == (revision + 1, 0)
