@@ -138,7 +138,7 @@ class Store:
         return Answer(write.end(), content)
 
     def delete_keys_steps(self, keys: Iterable[bytes]) -> Steps[Answer]:
-        """Delete those of `keys` that exist, sorted, in one revision: to revoke a lease."""
+        """Delete those of the sorted `keys` that exist, in one revision: to revoke a lease."""
         write = self._begin_write(0)
         yield from write.delete_keys_steps(keys)
         return Answer(write.end(), b"")
