@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator
 
 from etcdkit.state.mvcc.answer import SLICE_BYTES
@@ -34,7 +35,7 @@ def read_changes(backend: BucketStore, start: int, end: int, limit: int, enough_
         items += backend.scan(KEY, *rest, limit + 1 - len(items))
     if len(items) <= limit:
         return changes_of(items), last + 1
-    return changes_of([item for item in items if main_of(item[0]) < last]), last
+    return changes_of(items[: bisect_left(items, (encode_revision(last, 0),))]), last
 
 
 def find_change(backend: BucketStore, revision: int, sub_revision: int) -> tuple[bytes, bytes] | None:

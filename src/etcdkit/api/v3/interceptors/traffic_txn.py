@@ -32,7 +32,7 @@ COMPARE: Final = -1
 def may_write(request: TxnRequest) -> bool:
     """Return whether it goes through the log, as one with a nested transaction does, too."""
     for branch in (request.success, request.failure):
-        if len(branch) > FAILED_OPS_MAX or not all([op.HasField("request_range") for op in branch]):
+        if len(branch) > FAILED_OPS_MAX or not all(op.HasField("request_range") for op in branch):
             return True
     return False
 

@@ -41,6 +41,9 @@ BOUND_BYTES_MAX: Final = 400
 # The bucket `key` sorts last, because LMDB fills pages well only at the end of a database.
 PREFIXES: Final = tuple([b"~" if name == b"key" else name for name in buckets.NAMES])
 
+# To copy a shorter value costs less than a second call of the library.
+_JOINED_BYTES_MAX: Final = 1024
+
 _extend: Final[Any] = google_crc32c.extend
 _pack_checksum: Final[Any] = struct.Struct("<I").pack
 _BLOCK_END: Final = struct.Struct("<HI")
@@ -49,13 +52,19 @@ _TOTAL: Final = struct.Struct("<QQI")
 
 def checksum_of(key: bytes, value: bytes) -> bytes:
     """Return the checksum of a record. The key's length is the initial value, so it is covered, too."""
-    checksum: bytes = _pack_checksum(_extend(_extend(len(key), key), value))
+    checksum: bytes = _pack_checksum(_crc_of(key, value))
     return checksum
+
+
+def _crc_of(key: bytes, value: bytes) -> Any:
+    if len(value) < _JOINED_BYTES_MAX:
+        return _extend(len(key), key + value)
+    return _extend(_extend(len(key), key), value)
 
 
 def checksums_of(items: list[tuple[bytes, bytes]]) -> bytes:
     """Return `checksum_of` each record, joined."""
-    numbers = [_extend(_extend(len(key), key), value) for key, value in items]
+    numbers = [_crc_of(key, value) for key, value in items]
     return struct.pack(f"<{len(numbers)}I", *numbers)
 
 
