@@ -112,6 +112,11 @@ def _check_registration(flags: ParsedFlags) -> None:
 def _check_tls(flags: ParsedFlags) -> None:
     if flags.boolean("auto-tls") and not flags.integer("self-signed-cert-validity"):
         raise StartError("selfSignedCertValidity is invalid,it should be greater than 0")
+    if flags.string("client-crl-file") and not flags.string("trusted-ca-file"):
+        raise StartError(
+            "--client-crl-file needs --trusted-ca-file; without it, the port asks for no certificate; "
+            "name the CA, or remove --client-crl-file"
+        )
     lowest, highest = flags.string("tls-min-version"), flags.string("tls-max-version")
     for name, version in (("tls-min-version", lowest), ("tls-max-version", highest)):
         if version not in TLS_VERSIONS:

@@ -17,7 +17,7 @@ from etcdkit.embed.settings.flags import ParsedServerFlags, parse_value
 
 ROOT_PASSWORD_FLAG: Final = "initial-root-password-file"
 _FLAGS: Final = BY_NAME | FILE_ONLY
-# By the prefix of a side's flags: those that limit who may connect.
+# By the prefix of a side's flags: those that limit who may connect. The strictest is first.
 _LIMITING_FLAGS: Final = {
     "": (
         "client-cert-auth", "trusted-ca-file", "client-crl-file", "client-cert-allowed-cn",
@@ -33,6 +33,7 @@ _LIMITING_FLAGS: Final = {
 def check_protection(config: Config) -> None:
     """Raise StartError if a port of a member would be more open than its settings say."""
     check_client_certificates(config)
+    _check_plain_client_ports(config)
     _check_certificates(config, "peer-", config.listen_peer_urls)
     _check_peer_port(config)
 
@@ -43,27 +44,54 @@ def check_client_certificates(config: Config) -> None:
 
 
 def _check_certificates(config: Config, side: str, urls: Sequence[str]) -> None:
-    def is_set(flag: str) -> bool:
-        return bool(getattr(config, _FLAGS[flag].config_field))
-
+    if not (flag := _find_set(config, *_LIMITING_FLAGS[side])):
+        return
     has_tls = any(parse_url(url).is_secure for url in urls)
-    is_self_signed = is_set(f"{side}auto-tls") and not (is_set(f"{side}cert-file") or is_set(f"{side}key-file"))
-    if has_tls and is_self_signed and (flag := next(filter(is_set, _LIMITING_FLAGS[side]), None)):
+    has_pair = _find_set(config, f"{side}cert-file", f"{side}key-file")
+    if has_tls and _find_set(config, f"{side}auto-tls") and not has_pair:
         raise StartError(
             f"--{flag} has no effect with --{side}auto-tls, which checks no certificates; "
             f"set --{side}cert-file and --{side}key-file, or remove --{flag}"
         )
-    flag = f"{side}client-cert-auth"
-    if not is_set(flag):
+    has_authority = _find_set(config, f"{side}trusted-ca-file")
+    if flag != f"{side}client-cert-auth":
+        if has_tls and not has_authority:
+            raise StartError(
+                f"--{flag} needs --{side}trusted-ca-file; without it, the port asks for no certificate; "
+                f"name the CA, or remove --{flag}"
+            )
         return
     for url in urls:
         # Installers add such a URL for tools on the same machine.
         if not parse_url(url).is_secure and not (has_tls and is_local(url)):
             raise StartError(f"--{flag} has no effect on {url}, which has no TLS; use https, or remove --{flag}")
-    if not is_set(f"{side}trusted-ca-file"):
+    if not has_authority:
         raise StartError(
             f"--{flag} needs --{side}trusted-ca-file; without it, a certificate from any CA of the system is accepted"
         )
+
+
+def _check_plain_client_ports(config: Config) -> None:
+    """Refuse a CA, a CRL or allowed names if no port checks them, and other machines can connect.
+
+    These settings stay allowed where they have a use, or where the network cannot reach the port:
+
+      * beside an https URL, while clients move to it, or for the metrics;
+      * on loopback, where a template may set them for each installation;
+      * for peers and in a v2 proxy, which verify others with them. A move to peer TLS without an outage needs that.
+    """
+    urls = (*config.listen_client_urls, *config.listen_client_http_urls)
+    flag = _find_set(config, *_LIMITING_FLAGS[""])
+    if not flag or any(parse_url(url).is_secure for url in (*urls, *config.listen_metrics_urls)):
+        return
+    for url in urls:
+        if not is_local(url):
+            raise StartError(f"--{flag} has no effect on {url}, which has no TLS; use https, or remove --{flag}")
+
+
+def _find_set(config: Config, *flags: str) -> str | None:
+    """Return the first of these flags that is set."""
+    return next((flag for flag in flags if getattr(config, _FLAGS[flag].config_field)), None)
 
 
 def _check_peer_port(config: Config) -> None:

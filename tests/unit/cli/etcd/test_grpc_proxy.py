@@ -60,6 +60,11 @@ def test_auto_tls_is_for_the_host_that_is_listened_on() -> None:
             "--tls-min-version=TLS1.3 --listen-cipher-suites=x",
             "cipher suites cannot be configured when only TLS1.3 is enabled",
         ),
+        (
+            "--cert-file=c --key-file=k --client-crl-file=crl",
+            "--client-crl-file needs --trusted-ca-file; without it, the port asks for no certificate; "
+            "name the CA, or remove --client-crl-file",
+        ),
         ("--listen-cipher-suites=x", 'unexpected TLS cipher suite "x"'),
         ("--experimental-leasing-prefix=x", "--experimental-leasing-prefix is not supported yet"),
     ],

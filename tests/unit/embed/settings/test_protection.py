@@ -27,7 +27,9 @@ def peers(*urls):
     return f"--name=a --listen-peer-urls={','.join(urls)} --initial-advertise-peer-urls={urls[0]}"
 
 
-MUTUAL_TLS = f"{clients(f'https://{FAR}:1')} {CLIENT_PAIR} {CLIENT_AUTH}"
+PLAIN_CLIENTS = clients(f"http://{FAR}:1")
+TLS_CLIENTS = f"{clients(f'https://{FAR}:1')} {CLIENT_PAIR}"
+MUTUAL_TLS = f"{TLS_CLIENTS} {CLIENT_AUTH}"
 TLS_PEERS = f"{peers(f'https://{FAR}:2')} {PEER_PAIR}"
 PLAIN_PEERS = peers(f"http://{FAR}:2")
 
@@ -62,6 +64,12 @@ def refusal(tmp_path, monkeypatch, capfd):
         (f"{peers(f'https://{FAR}:2')} --peer-auto-tls {PEER_AUTH}", "has no effect with --peer-auto-tls"),
         (f"{peers(f'https://{FAR}:2')} --peer-auto-tls --peer-cert-allowed-cn=a", "--peer-cert-allowed-cn has no"),
         (f"{TLS_PEERS} --peer-client-cert-auth --trust-peer-network", "needs --peer-trusted-ca-file"),
+        (f"{PLAIN_CLIENTS} {CLIENT_PAIR} --trusted-ca-file=ca", f"--trusted-ca-file has no effect on http://{FAR}:1"),
+        (f"{PLAIN_CLIENTS} --client-crl-file=crl", f"--client-crl-file has no effect on http://{FAR}:1"),
+        (f"{TLS_CLIENTS} --client-crl-file=crl", "--client-crl-file needs --trusted-ca-file"),
+        (f"{TLS_CLIENTS} --client-cert-allowed-hostname=a", "--client-cert-allowed-hostname needs --trusted-ca-file"),
+        (f"{TLS_PEERS} --peer-crl-file=crl", "--peer-crl-file needs --peer-trusted-ca-file"),
+        (f"{TLS_PEERS} --peer-cert-allowed-cn=a", "--peer-cert-allowed-cn needs --peer-trusted-ca-file"),
     ],
 )
 def test_a_demand_for_certificates_that_has_no_effect_is_refused(refusal, tmp_path, flags, text):
@@ -97,6 +105,13 @@ def test_an_open_peer_port_is_refused_until_its_network_is_trusted(refusal, prot
         f"{MUTUAL_TLS} --auto-tls {TLS_PEERS} {PEER_AUTH} --peer-auto-tls",
         f"{MUTUAL_TLS} --listen-metrics-urls=http://{FAR}:3",
         f"{clients(f'https://{FAR}:1', 'http://127.0.0.1:1', 'unix://socket:0')} {CLIENT_PAIR} {CLIENT_AUTH}",
+        f"{TLS_CLIENTS} --trusted-ca-file=ca --client-crl-file=crl",
+        f"{CLIENT_PAIR} --trusted-ca-file=ca",
+        f"{clients(f'https://{FAR}:1', f'http://{FAR}:3')} {CLIENT_PAIR} --trusted-ca-file=ca",
+        f"{PLAIN_CLIENTS} --listen-metrics-urls=https://{FAR}:3 {CLIENT_PAIR} --trusted-ca-file=ca",
+        f"{PLAIN_CLIENTS} --auto-join --auto-join-trusted-ca-file=ca",
+        f"{PLAIN_CLIENTS} --proxy=on --trusted-ca-file=ca",
+        f"{PLAIN_PEERS} {PEER_PAIR} --peer-trusted-ca-file=ca --peer-cert-allowed-cn=a",
     ],
 )
 def test_settings_that_keep_their_promise_start(refusal, flags):
