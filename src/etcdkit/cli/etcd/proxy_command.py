@@ -15,7 +15,7 @@ from etcdkit.base.log import build_logger, close_logger, log_info, log_warn
 from etcdkit.cli.common.flag_usage import flag_lines
 from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.common.signals import exit_on_interrupt
-from etcdkit.cli.etcd.proxy_table import GATEWAY_FLAGS, GRPC_PROXY_FLAGS
+from etcdkit.cli.etcd.proxy_table import GATEWAY_DETAILS, GATEWAY_FLAGS, GRPC_PROXY_DETAILS, GRPC_PROXY_FLAGS
 from etcdkit.embed.settings.errors import StartError
 
 EXIT_OK: Final = 0
@@ -27,19 +27,20 @@ START: Final = "start"
 
 
 class Proxy:
-    """One of the two sub-commands. `title` is its name in help texts."""
+    """One of the two sub-commands. `title` is its name in help texts, and `details` has its rules."""
 
-    __slots__ = ("name", "title", "flags")
+    __slots__ = ("name", "title", "details", "flags")
 
-    def __init__(self, name: str, title: str, flags: Sequence[CommandFlag]) -> None:
+    def __init__(self, name: str, title: str, details: str, flags: Sequence[CommandFlag]) -> None:
         self.name = name
         self.title = title
+        self.details = details
         self.flags = flags
 
 
 PROXIES: Final = {
-    GATEWAY: Proxy(GATEWAY, "the gateway", GATEWAY_FLAGS),
-    GRPC_PROXY: Proxy(GRPC_PROXY, "the grpc proxy", GRPC_PROXY_FLAGS),
+    GATEWAY: Proxy(GATEWAY, "the gateway", GATEWAY_DETAILS, GATEWAY_FLAGS),
+    GRPC_PROXY: Proxy(GRPC_PROXY, "the grpc proxy", GRPC_PROXY_DETAILS, GRPC_PROXY_FLAGS),
 }
 
 
@@ -57,7 +58,8 @@ def run_proxy(arguments: Sequence[str]) -> int:
         print(f"Error: {error}\n{page}\n{error}", end="", file=sys.stderr)
         return EXIT_FAILED
     if not is_start or parsed.boolean("help"):
-        print(f"{f'start {proxy.title}' if is_start else f'{proxy.name} related command'}\n\n{page}", end="")
+        summary = f"start {proxy.title}\n\n{proxy.details}" if is_start else f"{proxy.name} related command"
+        print(f"{summary}\n\n{page}", end="")
         return EXIT_OK
     return _serve(proxy, parsed, arguments)
 

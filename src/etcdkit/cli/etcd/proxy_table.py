@@ -10,6 +10,34 @@ from typing import Final
 
 from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, STRINGS, UINT, UINT32, CommandFlag
 
+GATEWAY_DETAILS: Final = """\
+Connections go to the endpoints in turn. One that does not answer within 5 seconds is skipped, and tried
+again every --retry-delay (0: five minutes). With no reachable endpoint, new connections are closed.
+
+With --discovery-srv, the reachable records with the lowest priority number are used, by their weights.
+--insecure-discovery also allows http records, and endpoints that are not up yet.
+
+With --trusted-ca-file, an https endpoint is verified before each connection. Its certificate must match
+the discovery domain or, without discovery, its host. That fails if the member requires client
+certificates and supports only TLS 1.2."""
+
+GRPC_PROXY_DETAILS: Final = """\
+A shared watch moves to another member if its own crashes, or hangs for 30 seconds. If the client's token
+has expired by then, or while the watch was paused for a slow client, the client gets Unavailable, and
+must log in and watch again. A watch's option `fragment` is ignored. If the watches of a stream are at
+different revisions, each gets its own response to a progress request.
+
+--namespace does not apply to locks and elections. The certificate in --cert must have no common name.
+
+`member list` shows the proxies that are registered under --resolver-prefix, or the members if
+--advertise-client-url is empty. With --endpoints-auto-sync-interval, the proxy follows the member list.
+If no listed member answers, it asks --endpoints for a new list.
+
+/health and /metrics describe a member. /proxy/health and /proxy/metrics describe the proxy.
+
+The proxy has a member's default memory budget, and a cache of a quarter of that size. Events and the
+responses to writes count only once they have arrived. The budget has no metrics."""
+
 GATEWAY_FLAGS: Final = (
     CommandFlag("listen-addr", STRING, "127.0.0.1:23790", "listen address"),
     CommandFlag("discovery-srv", STRING, "", "DNS domain used to bootstrap initial cluster"),
