@@ -1,4 +1,4 @@
-# docs/deploy/helm.md explains these values.
+# README.md explains these values.
 
 image:
   name: ""  # required: your build of contrib/Containerfile, with its tag

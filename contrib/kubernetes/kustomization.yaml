@@ -1,4 +1,4 @@
-# Three members: kubectl apply -k contrib/kubernetes. See docs/deploy/statefulset.md.
+# Three members: kubectl apply -k contrib/kubernetes. See README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [networkpolicy.yaml, services.yaml, state.yaml, statefulset.yaml]

@@ -263,7 +263,7 @@ def test_a_name_that_pods_cannot_have_is_refused():
 
 
 def test_the_manual_lists_each_value():
-    page = (REPOSITORY / "docs/deploy/helm.md").read_text()
+    page = (CHART / "README.md").read_text()
     for name, value in yaml.safe_load((CHART / "values.yaml").read_text()).items():
         is_group = isinstance(value, dict) and name != "flags"
         for each in [f"{name}.{key}" for key in value] if is_group else [name]:

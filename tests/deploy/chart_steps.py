@@ -18,9 +18,8 @@ def check_needs_password(release):
         release.shell("kubectl exec etcd-0 -- etcdctl --dial-timeout=1m --command-timeout=1m get key 2>&1")
 
 
-RESTORE_FUNCTIONS, _ = shell_blocks(PAGE, "Restore")
-SAVE_FUNCTION, PLANNED_RESTORE, DELETE_CLAIMS = shell_blocks(PAGE, "Planned restore")
-FUNCTIONS = f"exec 2>&1\n{RESTORE_FUNCTIONS}{SAVE_FUNCTION}"
+PLANNED_RESTORE, DELETE_CLAIMS = shell_blocks(PAGE, "Planned restore")
+WITH_ERRORS = "exec 2>&1\n"
 
 
 def read_json(release, *arguments):

@@ -1,4 +1,4 @@
-"""Operates the StatefulSet in one namespace of a node, as docs/deploy/statefulset.md says, beside a writer."""
+"""Operates the StatefulSet in one namespace of a node, as contrib/kubernetes/README.md says, beside a writer."""
 
 from __future__ import annotations
 

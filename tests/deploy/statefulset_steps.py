@@ -1,19 +1,21 @@
-"""The commands of docs/deploy/statefulset.md that the tests of the chart use, too."""
+"""The commands of docs/deploy/helm.md that work with the chart and with contrib/kubernetes."""
 
 from __future__ import annotations
 
+import shlex
 import time
 
 from tests.support.manual.page_blocks import shell_blocks
+from tests.support.reference import REPOSITORY
 
-PAGE = "docs/deploy/statefulset.md"
-(UPDATE,) = shell_blocks(PAGE, "Update")
-(REPLACE_VOLUME,) = shell_blocks(PAGE, "A lost volume")
+PAGE = "docs/deploy/helm.md"
+UPGRADE, UPDATE = shell_blocks(PAGE, "Upgrade")
+(REPLACE_VOLUME,) = shell_blocks(PAGE, "Lost volumes")
 
 
 def update(cluster):
     began = time.monotonic()
-    cluster.run_script(UPDATE)
+    cluster.run_script(f"cd {shlex.quote(str(REPOSITORY))}\n{UPDATE}")
     seconds = cluster.find_longest_stop(began)
     print(f"the longest stop of writes in this update: {seconds:.2f} s")
     cluster.check_writes()

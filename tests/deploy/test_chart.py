@@ -10,7 +10,7 @@ import pytest
 
 from tests.deploy.chart import PAGE, PASSWORD, REPLACE_CERTIFICATE
 from tests.deploy.chart_steps import V2, check_needs_password
-from tests.deploy.statefulset_steps import REPLACE_VOLUME, update
+from tests.deploy.statefulset_steps import REPLACE_VOLUME, UPGRADE, update
 from tests.support.manual.page_blocks import shell_blocks
 from tests.support.patience import wait_until
 
@@ -61,7 +61,7 @@ def test_the_life_of_a_cluster_with_tls_and_a_password(release):
     for setting in ("members=1", "tlsSecret="):
         with pytest.raises(AssertionError, match="a restore; see"):
             release.upgrade(setting)
-    release.follow("Upgrade")
+    release.run_script(UPGRADE)
     update(release)
     assert release.kubectl("get", "pods", "--output=jsonpath={..args}").count("--log-level=warn") == 3
 
@@ -155,7 +155,7 @@ def test_a_cluster_from_the_released_files_keeps_its_data(release):
     flags = release.kubectl(*read_flags)
     release.write_values({})
 
-    (take_over,) = shell_blocks(PAGE, "From the StatefulSet's files")
+    (take_over,) = shell_blocks("contrib/kubernetes/README.md", "Moving to the chart")
     with pytest.raises(AssertionError, match="pass that folder's values"):
         release.shell("exec 2>&1\n" + take_over.replace("--values contrib/kubernetes/values.yaml", ""))
     release.shell(take_over)

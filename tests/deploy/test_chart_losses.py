@@ -7,15 +7,15 @@ import time
 
 import pytest
 
-from tests.deploy import statefulset_steps
 from tests.deploy.chart import PAGE
-from tests.deploy.chart_steps import FUNCTIONS, PLANNED_RESTORE, check_needs_password, read_json
+from tests.deploy.chart_steps import PLANNED_RESTORE, WITH_ERRORS, check_needs_password, read_json
 from tests.deploy.statefulset_steps import REPLACE_VOLUME
 from tests.support.manual.page_blocks import shell_blocks
 
 RECOVER = "".join(shell_blocks(PAGE, "A lost quorum"))
-(LEAVE_DEAD_NODE,) = shell_blocks(statefulset_steps.PAGE, "A dead node")
-AS_TENANT = 'kubectl() { command kubectl --as=tenant "$@"; }\n'
+(LEAVE_DEAD_NODE,) = shell_blocks(PAGE, "A dead node")
+AS_TENANT = 'kubectl() { command kubectl --as=tenant "$@"; }; export -f kubectl\n'
+STEPS = f"{WITH_ERRORS}. contrib/helm/scripts/steps.sh\n"
 
 
 def install(release):
@@ -34,7 +34,7 @@ def check_refused(release, steps, message):
     """
     before = release.shell(read_state)
     with pytest.raises(AssertionError, match=message):
-        release.shell(FUNCTIONS + steps)
+        release.shell(WITH_ERRORS + steps)
     assert release.shell(read_state) == before
 
 
@@ -74,7 +74,7 @@ def test_a_lost_quorum_is_rebuilt_from_the_survivor(release):
     release.kubectl("delete", "pods", "-l", "app=etcd", "--wait=false")
     for pod in ("etcd-0", "etcd-1"):
         release.wait_logged(pod, "auto-join: waiting")
-    release.run_script(FUNCTIONS + RECOVER)
+    release.run_script(WITH_ERRORS + RECOVER)
 
     release.check_writes()
     check_needs_password(release)
@@ -107,20 +107,20 @@ def test_no_step_stops_members_and_then_waits_for_a_dead_node(release, request):
 
     advice = r"dead, the node of etcd-1, .*\s+kubectl delete pvc data-etcd-1 .*\s+kubectl delete pod etcd-1 --force"
     for steps in (
-        "touch backup.db\n" + shell_blocks(PAGE, "Restore")[1],
+        "touch backup.db\n" + shell_blocks(PAGE, "Restore")[0],
         f"CHANGE=members=1\n{PLANNED_RESTORE}",
         RECOVER,
         *shell_blocks(PAGE, "From Bitnami's chart"),
-        f"{AS_TENANT}set_stopped true",
+        f"{AS_TENANT}{RECOVER}",
     ):
         check_refused(release, steps, advice)
 
     # As if the node had died just after the check. The wait ends, and the other members can be started again.
     for steps in ("check_nodes() { :; }; set_stopped true", "set_stopped false"):
         with pytest.raises(AssertionError, match=r"not stopped: .*etcd-1"):
-            release.shell(f"{FUNCTIONS}sleep() {{ :; }}\n{steps}")
+            release.shell(f"{STEPS}sleep() {{ :; }}\n{steps}")
 
     release.run_script(LEAVE_DEAD_NODE)
     release.check_writes()
     for user in ("", AS_TENANT):
-        release.shell(f"{FUNCTIONS}{user}check_nodes")
+        release.shell(f"{STEPS}{user}check_nodes")

@@ -9,9 +9,9 @@ import pytest
 from tests.deploy.chart import PAGE, PASSWORD
 from tests.deploy.chart_steps import (
     DELETE_CLAIMS,
-    FUNCTIONS,
     PLANNED_RESTORE,
     V2,
+    WITH_ERRORS,
     check_needs_password,
     read_json,
 )
@@ -53,7 +53,9 @@ def test_a_cluster_in_bitnamis_layout_is_refused_and_then_moved(release):
     release.client_environment = {"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": PASSWORD}
     release.start_writer("etcd")
     before = read_json(release, "get", "route")["kvs"]
-    release.run_script(FUNCTIONS + shell_blocks(PAGE, "From Bitnami's chart")[0])
+    release.run_script(WITH_ERRORS + shell_blocks(PAGE, "From Bitnami's chart")[0])
+    with pytest.raises(AssertionError, match="already runs this chart"):
+        release.shell(f"{WITH_ERRORS}rm -r last-state\n" + shell_blocks(PAGE, "From Bitnami's chart")[0])
 
     release.check_writes()
     check_needs_password(release)
@@ -83,7 +85,7 @@ def test_the_first_chart_is_upgraded_and_restored_to_one_member_beside_old_claim
     release.wait_logged("etcd-0", "stopped=true")
     revision = read_json(release, "put", "last", "write")["header"]["revision"]
     with pytest.raises(AssertionError, match="data-etcd-1 belongs to a dropped member"):
-        release.shell(f"{FUNCTIONS}CHANGE=members=1\n{PLANNED_RESTORE}")
+        release.shell(f"{WITH_ERRORS}CHANGE=members=1\n{PLANNED_RESTORE}")
     with pytest.raises(AssertionError, match="data-etcd-1 belongs to a dropped member"):
         release.upgrade("members=3,stopped=false")
 
@@ -95,7 +97,7 @@ def test_the_first_chart_is_upgraded_and_restored_to_one_member_beside_old_claim
         release.wait_logged(pod, "of another cluster than that of etcd-0")
     release.upgrade("members=1,stopped=true")
     release.size = 1
-    release.run_script(FUNCTIONS + DELETE_CLAIMS)
+    release.run_script(WITH_ERRORS + DELETE_CLAIMS)
 
     release.check_writes()
     assert read_json(release, "get", "last")["kvs"][0]["mod_revision"] == revision
@@ -110,7 +112,7 @@ def test_a_trial_gets_tls_and_keeps_its_claims_through_a_rollback_and_a_reinstal
     release.issue_certificate(release.namespace)
     release.shell(shell_blocks(PAGE, "Install")[0].splitlines()[0])
 
-    release.run_script(f"{FUNCTIONS}CHANGE=tlsSecret=etcd-tls\n{PLANNED_RESTORE}")
+    release.run_script(f"{WITH_ERRORS}CHANGE=tlsSecret=etcd-tls\n{PLANNED_RESTORE}")
     assert release.ctl_in_pod("get", "greeting") == "greeting\nhello"
     assert release.kubectl(*V2, "--ca-file=/secrets/tls/ca.crt", "get", "old") == "kept"
 

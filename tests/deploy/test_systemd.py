@@ -1,4 +1,4 @@
-"""Follows docs/deploy/systemd.md under a real systemd. Each test boots a new guest."""
+"""Follows docs/deploy/production.md under a real systemd. Each test boots a new guest."""
 
 from __future__ import annotations
 
@@ -14,17 +14,22 @@ from tests.deploy.host import QUICK_BUILD, provide, run
 from tests.support.manual.page_blocks import shell_blocks
 from tests.support.reference import REPOSITORY
 
-PAGE = "docs/deploy/systemd.md"
-INSTALL_WHEEL, LINK, INSTALL_UNIT = shell_blocks(PAGE, "Install")
+PAGE = "docs/deploy/production.md"
+INSTALL_WHEEL, INSTALL = shell_blocks(PAGE, "2. Install")
+LINK, INSTALL_UNIT = re.split(r"(?m)^(?=install -D)", INSTALL)
 UPGRADE, ROLL_BACK = shell_blocks(PAGE, "Upgrade")
 MAKE_LINK = """systemctl stop etcd
 mv -T /opt/etcdkit /opt/etcdkit-old && ln -s /opt/etcdkit-old /opt/etcdkit
 sed -i '1s|/opt/etcdkit/|/opt/etcdkit-old/|' /opt/etcdkit-old/bin/etcd* /opt/etcdkit-old/bin/pip*
 systemctl start etcd
 """
-(INSTALL_BACKUPS,) = shell_blocks(PAGE, "Backups")
-(RESTORE,) = shell_blocks(PAGE, "Restore")
-(CHANGE_MOUNT_POINT,) = shell_blocks(PAGE, "From an older unit")
+RESTORE = """etcdutl snapshot restore /var/lib/etcd-backup --revision 0 --data-dir /var/lib/etcd/restored
+chown -R etcd: /var/lib/etcd/restored
+systemctl stop etcd
+mv -T --backup=numbered /var/lib/etcd/restored /var/lib/etcd/default.etcd
+systemctl start etcd
+"""
+(CHANGE_MOUNT_POINT,) = shell_blocks("contrib/README.md", "From an older unit")
 COPY_SETTINGS, REMOVE_PACKAGE = shell_blocks(PAGE, "From a package")
 RELEASED_UNIT = Path(__file__).with_name("etcd-0.3.0.service")
 
@@ -81,6 +86,7 @@ def disks(tmp_path_factory):
     run("cp", "--parents", *LIMIT_FILES, tree / "srv", cwd=REPOSITORY)
     wheel = {"DIST": str(tree / "srv"), "PYTHONS": "python3.11"}
     run(REPOSITORY / "tools/build_wheels.sh", env=os.environ | QUICK_BUILD | wheel)
+    next(tree.glob("srv/*-none-any.whl")).unlink()
     # Before the boot, because pip needs the network.
     run("unshare", f"--root={tree}", "--wd=/srv", "sh", "-ec", INSTALL_WHEEL + LINK, env={"PATH": "/usr/bin:/bin"})
     (tree / "etc/etcd").mkdir()
@@ -110,6 +116,22 @@ def expect_refusal(guest, place):
     guest.run("test ! -e /var/lib/etcd/default.etcd")
 
 
+def for_one_member(*chapters):
+    """Return the page's commands for its first member alone, on loopback."""
+    text = "".join(block for chapter in chapters for block in shell_blocks(PAGE, chapter))
+    return re.sub(r",(m\d=)?https://10\.0\.0\.[23]:\d+", "", text).replace("10.0.0.1", "127.0.0.1")
+
+
+def test_the_units_can_read_the_secrets_of_the_page(guest):
+    """e2e/manual/test_production.py has all three members, but no real users."""
+    guest.run(for_one_member("1. Create the certificates and the password") + "cp m1/* .")
+    guest.run(INSTALL_UNIT + "systemctl set-environment ETCDCTL_DIAL_TIMEOUT=20s ETCDCTL_COMMAND_TIMEOUT=20s")
+    guest.run("NAME=m1 IP=127.0.0.1\n" + for_one_member("3. Configure", "4. Start", "6. Back up"))
+
+    assert guest.run("stat --format=%U /var/lib/etcd-backup/*.db") == "etcd-backup"
+    guest.run("setpriv --reuid=nobody --regid=nogroup --clear-groups cat /etc/etcd/root-password", code=1)
+
+
 def test_install_crash_backup_restore_and_shutdown(guest):
     guest.run(INSTALL_UNIT + CONFIGURE_TLS)
     write_fstab(guest, "LABEL=missing", "/var/lib/etcd", "nofail,x-systemd.device-timeout=1")
@@ -128,8 +150,8 @@ def test_install_crash_backup_restore_and_shutdown(guest):
     assert guest_ctl(guest, "get key") == "key\nsaved"
 
     # The random delay of up to five minutes would begin again after the change of the clock.
-    guest.run("sed -i /^RandomizedDelaySec=/d etcd-backup.timer")
-    guest.run(INSTALL_BACKUPS + "chown etcd-backup /etc/etcd/backup.key; date --set '7 hours'")
+    guest.run("sed -i /^RandomizedDelaySec=/d /etc/systemd/system/etcd-backup.timer; systemctl daemon-reload")
+    guest.run("systemctl enable --now etcd-backup.timer; chown etcd-backup /etc/etcd/backup.key; date --set '7 hours'")
     guest.wait_until("test -e /var/lib/etcd-backup/etcd_backup.prom")
     metrics = guest.run("setpriv --reuid=nobody cat /var/lib/etcd-backup/etcd_backup.prom")
     assert "etcd_backup_last_attempt_successful 1" in metrics

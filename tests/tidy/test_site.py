@@ -54,7 +54,7 @@ def test_every_block_is_run_by_a_test_or_has_a_reason() -> None:
     ("page", "target", "path", "uri"),
     [
         ("README.md", "docs/reference/flags.md", "docs/reference/flags.md", "reference/flags.md"),
-        ("docs/deploy/tls.md", "../../README.md", "README.md", "repository/README.md"),
+        ("docs/deploy/security.md", "../../README.md", "README.md", "repository/README.md"),
         ("docs/internals/design.md", "../../setup.py", "setup.py", "repository/setup.py.md"),
         ("docs/reference/cli.md", "../../tools/help_page.py", "tools/help_page.py", "reference/commands.md"),
         ("README.md", "examples/", "examples", "repository/examples/index.md"),

@@ -8,6 +8,11 @@ Rules
     tells these entries from the same steps of an operator.
   * Only the leader proposes. A forwarded entry can arrive at any later time, and would then undo an `auth disable`.
     If the leader does nothing, because it lacks the flag or is upstream, this member asks for the leadership.
+  * A member without the flag is open until then. If a client writes through it first, the cluster stays open.
+  * A cluster that has been in use stays as it is, and the start warns if it is open. In use means that it has ever had
+    a key, user or role, has a lease, or has had its revision bumped; or that this member has served without the flag,
+    or was added later.
+  * If members have different passwords, root gets one of them, and the others warn.
 
 The same code runs in `etcd` and in the simulator.
 """

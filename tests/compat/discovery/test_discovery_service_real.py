@@ -1,9 +1,10 @@
-"""A member of ours as discovery service: three members, real or ours, follow docs/deploy/discovery.md."""
+"""A member of ours as discovery service: three members, real or ours, follow docs/deploy/proxies.md."""
 
 from __future__ import annotations
 
 import re
 import subprocess
+import uuid
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -20,7 +21,6 @@ from tests.support.reference import REPOSITORY, reference_binary
 
 pytestmark = pytest.mark.slow(order=5)
 
-SERVICE: Final = "http://10.0.0.9:2379"
 NAMES: Final = ("m1", "m2", "m3")
 
 
@@ -30,13 +30,14 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdProcess]:
         yield running
 
 
-def make_token(service: EtcdProcess, chapter: str) -> tuple[list[str], str]:
-    """Follow a chapter of the page; return the flags for members, and the command that shows who has registered."""
-    page = (REPOSITORY / "docs/deploy/discovery.md").read_text().replace(SERVICE, service.client_url)
-    make, start, look = re.findall(r"```sh\n(.*?)```", page.split(f"\n## {chapter}\n")[1], re.DOTALL)[:3]
-    flags = " ".join(f"{name}={value}" for name, value in re.findall(r"(--discovery\S*) (\S+)", start))
-    token, *flags_and_look = run(f"{make}\necho; echo $TOKEN {flags}").splitlines()[-1].split(" ")
-    return flags_and_look, f"SERVICE={service.client_url}; TOKEN={token}; {look}"
+def make_token(service: EtcdProcess, version: str) -> tuple[list[str], str, str]:
+    """Follow a column of the page's table; return the members' flags, and the commands that list and delete."""
+    page = (REPOSITORY / "docs/deploy/proxies.md").read_text()
+    rows = re.findall(r"^\| .* \| `(.*\$TOKEN.*)` \| `(.*)` \|$", page, re.MULTILINE)
+    variables = f"SERVICE={service.client_url} TOKEN={uuid.uuid4()}"
+    make, flags, look, delete = (row[version == "v2"] for row in rows)
+    run(f"{variables}; {make}")
+    return run(f"{variables}; echo {flags}").split(), f"{variables}; {look}", f"{variables}; {delete}"
 
 
 def run(script: str) -> str:
@@ -54,12 +55,12 @@ def start_member(folder: Path, name: str, binary: Path, flags: list[str]) -> Etc
 
 
 @pytest.mark.parametrize(
-    ("chapter", "whose"),
-    [("v2 discovery", "real 3.4"), ("v2 discovery", "ours"), ("v3 discovery", "ours")],
+    ("version", "whose"),
+    [("v2", "real 3.4"), ("v2", "ours"), ("v3", "ours")],
 )
-def test_three_members_found_a_cluster(service: EtcdProcess, tmp_path: Path, chapter: str, whose: str) -> None:
+def test_three_members_found_a_cluster(service: EtcdProcess, tmp_path: Path, version: str, whose: str) -> None:
     binary = ours_binary("etcd") if whose == "ours" else need("etcd34", find_etcd34)
-    flags, look = make_token(service, chapter)
+    flags, look, delete = make_token(service, version)
     with ExitStack() as stack:
         members = [stack.enter_context(start_member(tmp_path, name, binary, flags)) for name in NAMES]
         for member in members:
@@ -69,3 +70,5 @@ def test_three_members_found_a_cluster(service: EtcdProcess, tmp_path: Path, cha
     registered = run(look)
     for name, member in zip(NAMES, members, strict=True):
         assert f"{name}={member.peer_url}" in registered
+    run(delete)
+    assert members[0].peer_url not in run(look)

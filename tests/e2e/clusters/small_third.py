@@ -1,4 +1,4 @@
-"""Measures a put's latency with two machines and a small third, for docs/deploy/two-sites.md. It takes a minute.
+"""Measures a put's latency with two machines and a small third, for benchmarks/README.md. It takes a minute.
 
 python -m tests.e2e.clusters.small_third
 """

@@ -17,7 +17,7 @@ from tests.support.reference import REPOSITORY, reference_binary
 
 pytestmark = pytest.mark.slow(order=4)
 
-PAGES = ("authentication", "compatibility", "monitoring", "secure-cluster", "troubleshooting")
+PAGES = ("compatibility", "monitoring", "security", "troubleshooting")
 
 
 @pytest.mark.parametrize("page", PAGES)

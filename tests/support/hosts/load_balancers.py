@@ -1,4 +1,4 @@
-"""HAProxy and nginx in front of a cluster of three, with the configurations of docs/deploy/proxies.md."""
+"""HAProxy and nginx in front of a cluster of three, with the configurations in contrib."""
 
 import os
 import re
@@ -11,11 +11,11 @@ from pathlib import Path
 
 from etcdkit.throwaway.ports import free_port
 from tests.support.machine import UNPACKED, need
-from tests.support.manual.page_blocks import read_blocks
 from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.reference import REPOSITORY
 
 KINDS = ("haproxy", "nginx")
-# The changes that the page lists for a cluster without TLS.
+# The changes that the files list for a cluster without TLS.
 WITHOUT_TLS = {
     "haproxy": {r"ssl (crt|ca-file) \S+ alpn h2": "proto h2", "check-alpn http/1.1": "check-proto h1"},
     "nginx": {r".*ssl_.*\n": "", " ssl ": " ", "grpcs:": "grpc:"},
@@ -29,9 +29,9 @@ def find_balancer(kind):
 
 
 def configure(kind, target, directory):
-    """Return the page's configuration with this cluster's addresses and files, and the addresses for clients."""
-    blocks = (block.text for block in read_blocks() if block.page == "docs/deploy/proxies.md")
-    (text,) = (each for each in blocks if each.startswith(f"# /etc/{kind}/"))
+    """Return contrib's configuration with this cluster's addresses and files, and the addresses for clients."""
+    (file,) = (REPOSITORY / "contrib" / kind).iterdir()
+    text = file.read_text()
     fronts = {shown: f"127.0.0.1:{free_port()}" for shown in re.findall(r"10\.0\.0\.10:\d+", text)}
     changes = fronts | {f"10.0.0.{n}:2379": each.rpartition("/")[2] for n, each in enumerate(target.endpoints, 1)}
     if target.ca:

@@ -4,6 +4,7 @@ A login's entry has no time. A member that was down, cut off or slow applies it 
 a linearizable read it has applied all earlier logins, so each further one is younger than that read.
 
 While authentication is on, the member therefore makes such a read about once a second. This needs no common clock.
+A member that lags during `auth enable` may refuse the first tokens, so that their clients log in again.
 """
 
 from __future__ import annotations

@@ -6,6 +6,13 @@ Where OpenSSL and Go differ, Go's rule holds:
     chains              an intermediate CA may be the trusted one, key ids are optional, and see `chains`
     CAs of one name     OpenSSL tries only one. Each gets a fallback context, with which `handshake` dials again
 
+In these cases OpenSSL's rule holds, so upstream members and clients may judge a certificate differently:
+
+    accepted            RSA-PSS with any salt, SHA-224, SHA-3, Ed448, a negative serial number, a trusted CA without
+                        basic constraints, a critical nsCertType, a DNS name that is not ASCII, and
+                        requireExplicitPolicy, which is not enforced
+    rejected            a subject that violates a CA's name constraints, and what docs/deploy/security.md lists
+
 Clients never resume a session, so the server's chain is verified in each handshake.
 """
 

@@ -36,6 +36,7 @@ class TlsSettings:
     @property
     def allowed_cns(self) -> tuple[str, ...]:
         # A comma before a space is punctuation, as in "Acme, Inc.": then the whole text is a name, too.
+        # To allow only the whole name, a configuration file can give a list.
         whole = (self.allowed_cn,) if isinstance(self.allowed_cn, str) and ", " in self.allowed_cn else ()
         return _split(self.allowed_cn) + whole
 
