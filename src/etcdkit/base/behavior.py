@@ -51,7 +51,9 @@ class Behavior(NamedTuple):
     is_auth_status_public: bool = False
     checks_token_issue_time: bool = True  # a JSON Web Token whose `iat` is in the future is refused
     hashes_all_compactions: bool = False  # else only with CompactHashCheck; HashKV at their revisions returns these
-    has_gateway_v2: bool = False  # grpc-gateway v2: another form of errors, more forms of base64
+    # grpc-gateway v2: an error has `code` and `message`, but no `error`. An unknown path or HTTP method gets 404 or 501
+    # as JSON, instead of 404 or 405 as text. base64 may also be URL-safe or unpadded.
+    has_gateway_v2: bool = False
     has_feature_metrics: bool = False  # also those of known peers, of the time of ranges, of the network's bytes
     has_request_metrics: bool = False  # the time of requests, and of sending watch events
 

@@ -17,6 +17,8 @@ page of an existing store. Blocks and totals are committed with the records and 
     /migrated                        then the key of the newest such revision; releases before 0.5 did not record it
 
 Keys and values are those that LMDB holds (see long_keys.py).
+
+Each read from the file verifies its record. That costs most in lists that exceed the member's value cache.
 """
 
 from __future__ import annotations
