@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import threading
 from contextlib import suppress
 from functools import partial
 from weakref import WeakValueDictionary
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
+from etcdkit.client.aio.block_work import AsyncBlockWork
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS
@@ -49,7 +49,7 @@ class AsyncRegistrationHold(AsyncHold):
         return key, revision
 
 
-class AsyncRegistration:
+class AsyncRegistration(AsyncBlockWork):
     """The key exists when the block begins, and is deleted at its end, or `ttl` seconds after a crash.
 
     ```python
@@ -62,13 +62,12 @@ class AsyncRegistration:
     """
 
     def __init__(self, client: AsyncStore, key: Text, value: Text, ttl: Ttl) -> None:
+        super().__init__()
         self._client = client
         self._key = to_bytes(key)
         self._value = to_bytes(value)
         self._ttl = to_ttl(ttl)
-        self._in_block = threading.Lock()  # never waited for
         self._hold: AsyncRegistrationHold | None = None
-        self._keeping: AsyncBackground | None = None
 
     def __repr__(self) -> str:
         return describe(self, key=self._key, ttl=self._ttl, is_registered=self.is_registered)
@@ -84,39 +83,21 @@ class AsyncRegistration:
         try:
             keeper = AsyncKeeper(self._client)
             self._hold = await self._register(self._client, None)
-            self._keeping = keeper.background(partial(self._keep, keeper), f"registration {self._key!r}")
-            self._keeping.start()
+            self._work = keeper.background(partial(self._keep, keeper), f"registration {self._key!r}")
+            self._work.start()
             OPEN[id(self)] = self
         except BaseException:
             await self._end()
             raise
         return self
 
-    async def __aexit__(self, *exc_info: object) -> None:
-        if self._keeping is not None:
-            await self._end()
+    def _forget(self) -> None:
+        self._hold = None
+        OPEN.pop(id(self), None)
 
-    async def _end(self) -> None:
-        keeping, self._keeping = self._keeping, None
+    async def _stop(self, work: AsyncBackground | None) -> None:
         try:
-            await self._stop(keeping)
-        except INTERRUPTS:
-            await self._stop(keeping)
-            raise
-        finally:
-            self._hold = None
-            self._in_block.release()
-            OPEN.pop(id(self), None)
-
-    def _abandon(self) -> None:
-        """Neither renew the key nor write it again. This needs no event loop and no member."""
-        if self._keeping is not None:
-            self._keeping.cancel(self._wake)
-
-    async def _stop(self, keeping: AsyncBackground | None) -> None:
-        try:
-            if keeping is not None:
-                await keeping.stop(self._wake)
+            await super()._stop(work)
         finally:
             if self._hold is not None:
                 await self._hold._end()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from contextlib import suppress
 from functools import partial
 from time import monotonic
@@ -11,9 +10,10 @@ from weakref import WeakValueDictionary
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.aio.block_work import AsyncBlockWork
 from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS
-from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag
+from etcdkit.client.aio.runtime import AsyncFlag
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.watch import Output
@@ -33,7 +33,7 @@ LOOK_SECONDS: Final = 10.0
 OPEN: WeakValueDictionary[int, AsyncSchedule] = WeakValueDictionary()
 
 
-class AsyncSchedule:
+class AsyncSchedule(AsyncBlockWork):
     """Any number of processes may hold it. Each due time becomes one job, whose `due` is that time.
 
     ```python
@@ -49,13 +49,12 @@ class AsyncSchedule:
     """
 
     def __init__(self, client: AsyncStore, prefix: bytes, name: bytes, value: bytes, timetable: Timetable) -> None:
+        super().__init__()
         self._client = client
         self._prefix = prefix
         self._key = prefix + SCHEDULES + name
         self._value = value
         self._timetable = timetable
-        self._in_block = threading.Lock()  # never waited for
-        self._running: AsyncBackground | None = None
         self._watcher: AsyncWatcher | None = None
 
     def __repr__(self) -> str:
@@ -71,39 +70,18 @@ class AsyncSchedule:
                 cursor = planner.begin(cursor, now_microseconds())
                 if cursor is None or await self._write(scope, found, cursor):
                     break
-            self._running = keeper.background(partial(self._run, keeper, planner), f"schedule {self._key!r}")
-            self._running.start()
+            self._work = keeper.background(partial(self._run, keeper, planner), f"schedule {self._key!r}")
+            self._work.start()
             OPEN[id(self)] = self
         except BaseException:
             await self._end()
             raise
         return self
 
-    async def __aexit__(self, *exc_info: object) -> None:
-        if self._running is not None:
-            await self._end()
+    def _forget(self) -> None:
+        OPEN.pop(id(self), None)
 
-    async def _end(self) -> None:
-        running, self._running = self._running, None
-        try:
-            await self._stop(running)
-        except INTERRUPTS:
-            await self._stop(running)
-            raise
-        finally:
-            self._in_block.release()
-            OPEN.pop(id(self), None)
-
-    async def _stop(self, running: AsyncBackground | None) -> None:
-        if running is not None:
-            await running.stop(self._close_watch)
-
-    def _abandon(self) -> None:
-        """Add no more jobs. This needs no event loop and no member."""
-        if self._running is not None:
-            self._running.cancel(self._close_watch)
-
-    def _close_watch(self) -> None:
+    def _wake(self) -> None:
         if self._watcher is not None:
             self._watcher.close()
 

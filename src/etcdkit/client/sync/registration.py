@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import threading
 from contextlib import suppress
 from functools import partial
 from weakref import WeakValueDictionary
@@ -15,6 +14,7 @@ from etcdkit.client.log import logger
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
 from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.sync.block_work import BlockWork
 from etcdkit.client.sync.hold import Hold, attempt_seconds
 from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lease import RETRY_SECONDS
@@ -50,7 +50,7 @@ class RegistrationHold(Hold):
         return key, revision
 
 
-class Registration:
+class Registration(BlockWork):
     """The key exists when the block begins, and is deleted at its end, or `ttl` seconds after a crash.
 
     ```python
@@ -63,13 +63,12 @@ class Registration:
     """
 
     def __init__(self, client: Store, key: Text, value: Text, ttl: Ttl) -> None:
+        super().__init__()
         self._client = client
         self._key = to_bytes(key)
         self._value = to_bytes(value)
         self._ttl = to_ttl(ttl)
-        self._in_block = threading.Lock()  # never waited for
         self._hold: RegistrationHold | None = None
-        self._keeping: Background | None = None
 
     def __repr__(self) -> str:
         return describe(self, key=self._key, ttl=self._ttl, is_registered=self.is_registered)
@@ -85,39 +84,21 @@ class Registration:
         try:
             keeper = Keeper(self._client)
             self._hold = self._register(self._client, None)
-            self._keeping = keeper.background(partial(self._keep, keeper), f"registration {self._key!r}")
-            self._keeping.start()
+            self._work = keeper.background(partial(self._keep, keeper), f"registration {self._key!r}")
+            self._work.start()
             OPEN[id(self)] = self
         except BaseException:
             self._end()
             raise
         return self
 
-    def __exit__(self, *exc_info: object) -> None:
-        if self._keeping is not None:
-            self._end()
+    def _forget(self) -> None:
+        self._hold = None
+        OPEN.pop(id(self), None)
 
-    def _end(self) -> None:
-        keeping, self._keeping = self._keeping, None
+    def _stop(self, work: Background | None) -> None:
         try:
-            self._stop(keeping)
-        except INTERRUPTS:
-            self._stop(keeping)
-            raise
-        finally:
-            self._hold = None
-            self._in_block.release()
-            OPEN.pop(id(self), None)
-
-    def _abandon(self) -> None:
-        """Neither renew the key nor write it again. This needs no event loop and no member."""
-        if self._keeping is not None:
-            self._keeping.cancel(self._wake)
-
-    def _stop(self, keeping: Background | None) -> None:
-        try:
-            if keeping is not None:
-                keeping.stop(self._wake)
+            super()._stop(work)
         finally:
             if self._hold is not None:
                 self._hold._end()

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import threading
 from contextlib import suppress
 from functools import partial
 from time import monotonic
@@ -20,9 +19,10 @@ from etcdkit.client.queues.timetable import Timetable
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
 from etcdkit.client.rpc.watch import Watcher
+from etcdkit.client.sync.block_work import BlockWork
 from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lease import RETRY_SECONDS
-from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag
+from etcdkit.client.sync.runtime import Flag
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.writes import IDEMPOTENT_TXN
@@ -34,7 +34,7 @@ LOOK_SECONDS: Final = 10.0
 OPEN: WeakValueDictionary[int, Schedule] = WeakValueDictionary()
 
 
-class Schedule:
+class Schedule(BlockWork):
     """Any number of processes may hold it. Each due time becomes one job, whose `due` is that time.
 
     ```python
@@ -50,13 +50,12 @@ class Schedule:
     """
 
     def __init__(self, client: Store, prefix: bytes, name: bytes, value: bytes, timetable: Timetable) -> None:
+        super().__init__()
         self._client = client
         self._prefix = prefix
         self._key = prefix + SCHEDULES + name
         self._value = value
         self._timetable = timetable
-        self._in_block = threading.Lock()  # never waited for
-        self._running: Background | None = None
         self._watcher: Watcher | None = None
 
     def __repr__(self) -> str:
@@ -72,39 +71,18 @@ class Schedule:
                 cursor = planner.begin(cursor, now_microseconds())
                 if cursor is None or self._write(scope, found, cursor):
                     break
-            self._running = keeper.background(partial(self._run, keeper, planner), f"schedule {self._key!r}")
-            self._running.start()
+            self._work = keeper.background(partial(self._run, keeper, planner), f"schedule {self._key!r}")
+            self._work.start()
             OPEN[id(self)] = self
         except BaseException:
             self._end()
             raise
         return self
 
-    def __exit__(self, *exc_info: object) -> None:
-        if self._running is not None:
-            self._end()
+    def _forget(self) -> None:
+        OPEN.pop(id(self), None)
 
-    def _end(self) -> None:
-        running, self._running = self._running, None
-        try:
-            self._stop(running)
-        except INTERRUPTS:
-            self._stop(running)
-            raise
-        finally:
-            self._in_block.release()
-            OPEN.pop(id(self), None)
-
-    def _stop(self, running: Background | None) -> None:
-        if running is not None:
-            running.stop(self._close_watch)
-
-    def _abandon(self) -> None:
-        """Add no more jobs. This needs no event loop and no member."""
-        if self._running is not None:
-            self._running.cancel(self._close_watch)
-
-    def _close_watch(self) -> None:
+    def _wake(self) -> None:
         if self._watcher is not None:
             self._watcher.close()
 
