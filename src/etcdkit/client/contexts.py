@@ -22,6 +22,7 @@ from etcdkit.base.go.duration import parse_nanoseconds
 from etcdkit.base.go.text import GoError
 from etcdkit.base.password_file import read_password
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.variables import CONTEXT_VARIABLE, variable_of
 
 # Enough for thousands of contexts.
 FILE_BYTES_MAX: Final = 1024 * 1024
@@ -51,9 +52,7 @@ KINDS: Final = {
 SECRET_KEYS: Final = ("password", "auth-jwt-token")
 # All other keys are settings of the connection.
 OUTPUT_KEYS: Final = ("debug", "hex", "write-out")
-CONNECTION_VARIABLES: Final = tuple(
-    "ETCDCTL_" + key.upper().replace("-", "_") for key in KINDS if key not in (*OUTPUT_KEYS, PASSWORD_FILE)
-)
+CONNECTION_VARIABLES: Final = tuple(variable_of(key) for key in KINDS if key not in (*OUTPUT_KEYS, PASSWORD_FILE))
 # These choose a cluster, or a way into it. Time limits and sizes fit any cluster.
 _CLUSTER_VARIABLES: Final = tuple(
     name for name in CONNECTION_VARIABLES if not name.endswith(("_TIME", "_TIMEOUT", "_BYTES"))
@@ -93,6 +92,13 @@ def read_context(
 def rival_variables(environment: Mapping[str, str]) -> list[str]:
     """Return the variables that are set, and could mean another cluster than a context does."""
     return sorted(filter(environment.get, _CLUSTER_VARIABLES))
+
+
+def check_no_rivals(environment: Mapping[str, str]) -> None:
+    """Raise ValueError if the variable's context is not the only cluster that the variables name."""
+    if rivals := ", ".join(rival_variables(environment)):
+        text = f"{CONTEXT_VARIABLE} is set together with {rivals}, so it is unclear which cluster is meant"
+        raise ValueError(f"{text}: unset one or the other")
 
 
 def names_servers(name: str, endpoints: Iterable[str], dns: Mapping[str, str], environment: Mapping[str, str]) -> bool:

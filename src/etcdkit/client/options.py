@@ -11,14 +11,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.go.duration import parse_nanoseconds
-from etcdkit.base.go.text import FALSE_TEXTS, TRUE_TEXTS
+from etcdkit.client.connection_settings import ConnectionSettings, NoEndpointWithTls, split_login
 from etcdkit.client.errors import NotSent
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.dialing import DIAL_SECONDS
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.rotation import Setbacks
 from etcdkit.client.space import Space, Text, to_bytes
-from etcdkit.client.variables import INHERITED_VARIABLE, has_default_endpoint, read_variables
+from etcdkit.client.variables import CONTEXT_VARIABLE, INHERITED_VARIABLE, has_default_endpoint, read_variables
 from etcdkit.transport.grpc.keepalive import Keepalive
 
 if TYPE_CHECKING:
@@ -33,6 +33,8 @@ PING_SECONDS: Final = 10.0
 PING_ANSWER_SECONDS: Final = 5.0
 # A call that may be repeated goes to a second member after so long, however long its timeout is.
 PATIENCE_SECONDS: Final = 1.5
+# What an `ssl_context` replaces.
+TLS_FLAGS: Final = ("cacert", "cert", "key", "insecure-skip-tls-verify", "insecure-transport")
 
 
 class Default(Enum):
@@ -106,28 +108,25 @@ def make_options(
     given = {"endpoints": endpoints is not None, "discovery-srv": discovery_srv, "user": user, "password": password}
     settings = _read_settings(context, {**given, "cacert": ca, "cert": cert}, environment)
     endpoints = settings.get("endpoints", endpoints)
-    name, secret = _credentials(user or settings.get("user", ""), password or settings.get("password", ""))
-    tls = settings if ssl_context is None else {}
-    ca, cert, key = ca or tls.get("cacert", ""), cert or tls.get("cert", ""), key or tls.get("key", "")
-    is_insecure = tls.get("insecure-skip-tls-verify") in TRUE_TEXTS
-    has_tls = bool(ca or cert or ssl_context) or is_insecure or tls.get("insecure-transport") in FALSE_TEXTS
+    user, password = user or settings.get("user", ""), password or settings.get("password", "")
+    name, secret = split_login(to_bytes(user), to_bytes(password))
     timeout, is_timeout_given = _choose_timeout(timeout, settings)
-    domain, service_name = _choose_service(discovery_srv, discovery_srv_name, settings)
-    if insecure_discovery is Default.AUTO and "insecure-discovery" in settings:
-        insecure_discovery = settings["insecure-discovery"] == "true"
-    if discovery_srv or (domain and not given["endpoints"]):
-        refusal = _explain_refusal(insecure_discovery, has_tls=has_tls, has_password=bool(secret))
-        endpoints = _discover(domain, service_name, endpoints, timeout, refusal)
-    endpoints = _list_endpoints(endpoints)
-    server_name = "" if insecure_discovery else domain
-    if ssl_context is None and (has_tls or server_name):
+    if ssl_context is not None:
+        settings = {flag: text for flag, text in settings.items() if flag not in TLS_FLAGS}
+    settings |= _name_arguments(ca, cert, key, discovery_srv, discovery_srv_name, insecure_discovery)
+    chosen = ConnectionSettings(settings, [flag for flag, value in given.items() if value])
+    ca, cert, key, is_insecure = chosen.ca, chosen.cert, chosen.key, not chosen.verifies
+    has_tls = chosen.has_tls or is_insecure or ssl_context is not None
+    refusal = _explain_refusal(settings.get("insecure-discovery"), has_tls=has_tls, has_password=bool(secret))
+    endpoints = _choose_endpoints(chosen, endpoints, timeout, refusal)
+    if ssl_context is None and (has_tls or chosen.server_name):
         ssl_context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
     if key and not cert and not all(Endpoint(each).uses_tls(ssl_context is not None) for each in endpoints):
         raise ValueError("key is given without cert, so the connection would have no TLS: add cert, or remove key")
     return Options(
         endpoints=endpoints,
         user=name,
-        password=secret,
+        password=secret or b"",
         ssl_context=ssl_context,
         ca=ca,
         cert=cert,
@@ -137,7 +136,7 @@ def make_options(
         space=Space(namespace),
         timeout=timeout,
         is_timeout_given=is_timeout_given,
-        server_name=server_name,
+        server_name=chosen.server_name,
         follows_environment=_follows_environment({**given, "context": context}, endpoints, environment),
     )
 
@@ -159,12 +158,27 @@ def _check_inherited(
         raise ValueError(f"{text}: leave context= out, or list them in the context")
 
 
-def _choose_service(domain: str, name: str, settings: Mapping[str, str]) -> tuple[str, str]:
-    """Return the domain and the name of the SRV records."""
-    domain, name = domain or settings.get("discovery-srv", ""), name or settings.get("discovery-srv-name", "")
-    if name and not domain:
+def _name_arguments(
+    ca: str, cert: str, key: str, domain: str, service_name: str, insecure_discovery: bool | Default
+) -> dict[str, str]:
+    """Return those that were given, named as flags."""
+    texts = {"cacert": ca, "cert": cert, "key": key, "discovery-srv": domain, "discovery-srv-name": service_name}
+    if insecure_discovery is not Default.AUTO:
+        texts["insecure-discovery"] = "true" if insecure_discovery else "false"
+    return {flag: text for flag, text in texts.items() if text}
+
+
+def _choose_endpoints(
+    chosen: ConnectionSettings, named: str | Sequence[str] | None, timeout: float | None, refusal: str
+) -> tuple[str, ...]:
+    """`refusal`: why discovered endpoints without TLS are ignored, if they are."""
+    if chosen.service_name and not chosen.domain:
         raise ValueError("discovery_srv_name needs discovery_srv")
-    return domain, name
+    try:
+        found = chosen.discover(partial(_look_up, timeout=timeout, refusal=refusal), has_endpoints=bool(named))
+    except NoEndpointWithTls as error:
+        raise NotSent(f"{error}, and {refusal}") from None
+    return _list_endpoints(found or named)
 
 
 def _choose_timeout(timeout: float | None | Default, settings: Mapping[str, str]) -> tuple[float | None, bool]:
@@ -193,22 +207,20 @@ def _follows_environment(
 ) -> bool:
     """Return whether the variables or the default chose the cluster, also if the caller has passed their values on."""
     if given["context"] and not given["endpoints"]:
-        return given["context"] == environment.get("ETCDCTL_CONTEXT")
+        return given["context"] == environment.get(CONTEXT_VARIABLE)
     if given["endpoints"]:
         return has_default_endpoint(endpoints) or endpoints == _list_endpoints(environment.get("ETCDCTL_ENDPOINTS", ""))
     return given["discovery-srv"] in ("", environment.get("ETCDCTL_DISCOVERY_SRV"))
 
 
 def _read_context(name: str, given: list[str], environment: Mapping[str, str]) -> dict[str, str]:
-    from etcdkit.client.contexts import read_context, rival_variables
+    from etcdkit.client.contexts import check_no_rivals, read_context
 
     if not isinstance(name, str):
         raise TypeError(f"context must be a name, not {type(name).__name__}; an ssl.SSLContext goes into ssl_context")
     # The caller may only pass the variable on. Then nothing tells which of the two its user means.
-    is_from_variable = name == environment.get("ETCDCTL_CONTEXT") and "endpoints" not in given
-    if is_from_variable and (rivals := ", ".join(rival_variables(environment))):
-        text = f"ETCDCTL_CONTEXT is set together with {rivals}, so it is unclear which cluster is meant"
-        raise ValueError(f"{text}: unset one or the other")
+    if name == environment.get(CONTEXT_VARIABLE) and "endpoints" not in given:
+        check_no_rivals(environment)
     settings = read_context(name, given, environment, partial(warnings.warn, stacklevel=6))
     if "auth-jwt-token" in settings:
         raise ValueError(f"context {name!r} has auth-jwt-token, which only etcdctl supports: pass user and password")
@@ -230,42 +242,26 @@ def _check_ssl_context(ssl_context: object, *, has_files: bool) -> None:
         raise ValueError("ssl_context cannot be combined with ca, cert, key or key_password: load them into it")
 
 
-def _credentials(user: Text, password: Text) -> tuple[bytes, bytes]:
-    """Return name and password; as in etcdctl, `user` may be `name:password`."""
-    name, secret = to_bytes(user or b""), to_bytes(password or b"")
-    if not secret:
-        name, _, secret = name.partition(b":")
-    return name, secret
-
-
-def _explain_refusal(insecure_discovery: bool | Default, *, has_tls: bool, has_password: bool) -> str:
+def _explain_refusal(insecure_discovery: str | None, *, has_tls: bool, has_password: bool) -> str:
     """Return why discovered endpoints without TLS are ignored; empty if they are used."""
     if has_tls and has_password:
         return "the password would be sent unencrypted"
-    if insecure_discovery is Default.AUTO:
+    if insecure_discovery is None:
         return "the client has TLS settings; insecure_discovery=True accepts the others" if has_tls else ""
-    return "" if insecure_discovery else "insecure_discovery is False"
+    return "" if insecure_discovery == "true" else "insecure_discovery is False"
 
 
-def _discover(
-    domain: str, service_name: str, fallback: str | Sequence[str] | None, timeout: float | None, refusal: str
-) -> str | Sequence[str]:
-    """Return the endpoints that DNS lists; as in etcdctl, `fallback` if all of them are ignored. Raise NotSent.
-
-    `refusal`: why endpoints without TLS are ignored, if they are.
-    """
+def _look_up(domain: str, service_name: str, *, timeout: float | None, refusal: str) -> list[str]:
+    """Return the endpoints that DNS lists; with a `refusal` only those with TLS. Raise NotSent."""
     from etcdkit.client.discovery import find_urls  # it loads asyncio
     from etcdkit.transport.srv import LookupFailed
 
     try:
-        found = find_urls(domain, service_name, is_insecure=not refusal, warn=logger().warning, timeout=timeout)
+        return find_urls(domain, service_name, is_insecure=not refusal, warn=logger().warning, timeout=timeout)
     except ModuleNotFoundError as error:
         raise ImportError("discovery_srv needs the library dnspython: pip install dnspython") from error
     except LookupFailed as error:
         raise NotSent(str(error)) from None
-    if not (endpoints := found or fallback):
-        raise NotSent(f"the SRV records of {domain} list no endpoint with TLS, and {refusal}")
-    return endpoints
 
 
 def make_ssl_context(

@@ -24,8 +24,15 @@ from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit
 from etcdkit.cli.common.flags import INT, ParsedFlags
 from etcdkit.cli.common.session import CommandSession
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
+from etcdkit.client.connection_settings import ConnectionSettings, NoEndpointWithTls, split_login
 from etcdkit.client.rpc.endpoint import Endpoint
-from etcdkit.client.variables import INHERITED_VARIABLE, check_default_is_meant
+from etcdkit.client.variables import (
+    CONTEXT_VARIABLE,
+    INHERITED_VARIABLE,
+    VARIABLE_PREFIX,
+    check_default_is_meant,
+    variable_of,
+)
 
 if TYPE_CHECKING:
     import ssl
@@ -36,8 +43,6 @@ if TYPE_CHECKING:
 
     AnyClient = TypeVar("AnyClient", RpcClient, AsyncRpcClient)
 
-VARIABLE_PREFIX: Final = "ETCDCTL_"
-CONTEXT_VARIABLE: Final = "ETCDCTL_CONTEXT"
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
 # As in etcd's client: larger requests are refused without being sent.
@@ -45,10 +50,9 @@ REQUEST_BYTES_DEFAULT: Final = 2 * 1024 * 1024
 RESPONSE_BYTES_MAX: Final = 2**31 - 1
 # --debug shows these only if they are set, so that its lines stay the same for scripts.
 RARE_FLAGS: Final = ("auth-jwt-token", "max-recv-bytes")
-
-
-def variable_of(flag_name: str) -> str:
-    return VARIABLE_PREFIX + flag_name.upper().replace("-", "_")
+# What `ConnectionSettings` reads. The destination of a mirror has only the first ones.
+SIDE_FLAGS: Final = ("cacert", "cert", "key", "insecure-transport")
+SOURCE_FLAGS: Final = ("insecure-skip-tls-verify", "insecure-discovery", "discovery-srv", "discovery-srv-name")
 
 
 class Session(CommandSession):
@@ -111,12 +115,14 @@ class Session(CommandSession):
             self.context = None
         ignored: tuple[str, ...] = ()
         if self.context is not None:
-            from etcdkit.client.contexts import CONNECTION_VARIABLES
+            from etcdkit.client.contexts import CONNECTION_VARIABLES, check_no_rivals
 
             ignored = CONNECTION_VARIABLES
-            if not self.flags.is_given("context") and (rivals := self._find_rivals()):
-                text = f"{CONTEXT_VARIABLE} is set together with {rivals}, so it is unclear which cluster is meant"
-                raise Exit(BAD_ARGS, f"{text}: unset one or the other")
+            if not self.flags.is_given("context"):
+                try:
+                    check_no_rivals(self.environment)
+                except ValueError as error:
+                    raise Exit(BAD_ARGS, str(error)) from None
         given = {variable_of(flag.name) for flag in GLOBAL_FLAGS if self.flags.is_given(flag.name)}
         used = set()
         for flag in GLOBAL_FLAGS:
@@ -154,11 +160,13 @@ class Session(CommandSession):
         context = self.flags.string("context") if self.flags.is_given("context") else exported
         if not (program and context):
             return
+        from etcdkit.client.contexts import rival_variables
+
         self.settle()
         if self._replaces_servers(context):
             text = f"the command would inherit context {context!r}, and could reach another cluster than the flags name"
             raise Exit(BAD_ARGS, f"{text}: put these servers into a context")
-        if rivals := self._find_rivals():
+        if rivals := ", ".join(rival_variables(self.environment)):
             text = f"the command would inherit {rivals}, and could reach another cluster than --context"
             raise Exit(BAD_ARGS, f"{text}: unset {rivals}")
         if context != exported:
@@ -254,16 +262,15 @@ class Session(CommandSession):
         for name in () if side else ("cert", "key", "cacert"):
             if self.flags.is_given(name) and not self.flags.string(name):
                 raise Exit(BAD_ARGS, f"empty string is passed to --{name} option")
-        cert, key, authority = (self.flags.string(side + name) for name in ("cert", "key", "cacert"))
-        verify = bool(side) or not self.flags.boolean("insecure-skip-tls-verify")
-        server_name = "" if side else self._server_name
-        if not (cert or key or authority or server_name) and self.flags.boolean(side + "insecure-transport"):
+        chosen = self._read_connection(side)
+        if not (chosen.has_tls or chosen.key or chosen.server_name):
             # Upstream ignores --insecure-skip-tls-verify without https, and then sends the password in clear.
-            if verify or not (self.flags.string("user") or any(text.startswith("https:") for text in self.endpoints)):
+            user = self.flags.string("user")
+            if chosen.verifies or not (user or any(text.startswith("https:") for text in self.endpoints)):
                 return None
         from etcdkit.cli.common.tls import client_context
 
-        return client_context(cert=cert, key=key, authority=authority, verify=verify)
+        return client_context(cert=chosen.cert, key=chosen.key, authority=chosen.ca, verify=chosen.verifies)
 
     def printer(self) -> Printer:
         if self._printer is None:
@@ -280,11 +287,6 @@ class Session(CommandSession):
             cause = "With a password, --insecure-skip-tls-verify turns TLS on: remove it if the server has no TLS"
             return f"{error} ({reason}). {cause}"
         return str(error)
-
-    def _find_rivals(self) -> str:
-        from etcdkit.client.contexts import rival_variables
-
-        return ", ".join(rival_variables(self.environment))
 
     def _inherits_other_context(self) -> bool:
         """Return whether the context is only that of a parent etcdctl, and the flags name other servers."""
@@ -344,7 +346,7 @@ class Session(CommandSession):
                 dial_timeout=max(self.dial_seconds, self.command_seconds),
                 command_timeout=self.command_seconds if has_time_limit else None,
                 ssl_context=self.ssl_context(side),
-                server_name="" if side else self._server_name,
+                server_name=self._read_connection(side).server_name,
                 keepalive=make_keepalive(self.flags.seconds("keepalive-time"), self.flags.seconds("keepalive-timeout")),
                 user=user,
                 password=password,
@@ -359,29 +361,26 @@ class Session(CommandSession):
             self.report_outages(client, self.activity)
         return client
 
-    @property
-    def _server_name(self) -> str:
-        """The name that the servers' certificates must have; empty for the host of each endpoint."""
-        return "" if self.flags.boolean("insecure-discovery") else self.flags.string("discovery-srv")
+    def _read_connection(self, side: str = "") -> ConnectionSettings:
+        names = SIDE_FLAGS if side else SIDE_FLAGS + SOURCE_FLAGS
+        servers = ("endpoints", "discovery-srv")
+        own = [name for name in servers if self.flags.is_given(name) and name not in self.from_context]
+        return ConnectionSettings({name: str(self.flags.value(side + name)) for name in names}, own)
 
     def _discover(self) -> list[str]:
-        domain = self.flags.string("discovery-srv")
-        if not domain:
-            return []
-        has_endpoints = self.flags.is_given("endpoints")
-        if has_endpoints and "endpoints" not in self.from_context and "discovery-srv" in self.from_context:
-            return []  # --endpoints overrides the servers of the context's domain, but not the name in certificates.
+        try:
+            return self._read_connection().discover(self._look_up, has_endpoints=self.flags.is_given("endpoints"))
+        except NoEndpointWithTls as error:
+            raise Exit(ERROR, str(error)) from None
+
+    def _look_up(self, domain: str, service_name: str) -> list[str]:
         from etcdkit.cli.common.discovery import find_endpoints
         from etcdkit.transport.srv import LookupFailed
 
-        is_insecure = self.flags.boolean("insecure-discovery")
         try:
-            found = find_endpoints(domain, self.flags.string("discovery-srv-name"), is_insecure=is_insecure)
+            return find_endpoints(domain, service_name, is_insecure=self.flags.boolean("insecure-discovery"))
         except LookupFailed as error:
             raise Exit(ERROR, str(error)) from None
-        if not (found or has_endpoints):  # The default endpoint may be another cluster.
-            raise Exit(ERROR, f"the SRV records of {domain} list no endpoint with TLS")
-        return found
 
     def _check_variables(self, given: set[str], used: set[str]) -> None:
         for name in [name for name in self.environment if name.startswith(VARIABLE_PREFIX)]:
@@ -445,15 +444,14 @@ class Session(CommandSession):
         user, password = self.flags.string(side + "user"), self.flags.string(side + "password")
         if not user or self._token(side):  # As in etcdctl, a token wins.
             return b"", b""
-        if not password:
-            user, colon, password = user.partition(":")
-            if not colon:
-                from etcdkit.cli.common.password import ask
+        name, secret = split_login(to_bytes(user), to_bytes(password))
+        if secret is None:
+            from etcdkit.cli.common.password import ask
 
-                password = to_text(ask("Destination Password: " if side else "Password: "))
-                self.flags.set(side + "password", password)  # for further clients
+            secret = ask("Destination Password: " if side else "Password: ")
+            self.flags.set(side + "password", to_text(secret))  # for further clients
         # If one of the two is missing, etcd's client does not authenticate at all.
-        return (to_bytes(user), to_bytes(password)) if user and password else (b"", b"")
+        return (name, secret) if name and secret else (b"", b"")
 
 
 class _Reporter:
