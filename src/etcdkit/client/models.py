@@ -9,7 +9,6 @@ Rules
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import fields as dataclass_fields
@@ -127,6 +126,8 @@ def _decode(value: bytes) -> str | bytes:
 
 def _parse_json(inputs: Mapping[str, object]) -> dict[str, object]:
     """Return the inputs that are a JSON array or object, parsed."""
+    import json  # late: most programs that import the client do not need it
+
     parsed = {}
     for name, text in inputs.items():
         if isinstance(text, str) and text.lstrip().startswith(("[", "{")):

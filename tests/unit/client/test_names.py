@@ -45,6 +45,12 @@ def test_the_package_alone_loads_nothing() -> None:
     assert done.stdout.split() == ["etcdkit"]
 
 
+def test_the_client_loads_no_library_that_only_a_rare_call_needs():
+    code = "import sys; before = {*sys.modules}; from etcdkit import Client; print(*{*sys.modules} - before)"
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert not {*done.stdout.split()} & {"asyncio", "hashlib", "json", "logging", "pathlib", "ssl"}
+
+
 def test_the_version_is_that_of_the_package() -> None:
     """As a build finds it. The metadata of a checkout is that of its last installation."""
     assert etcdkit.__version__ == read_configuration(REPOSITORY / "pyproject.toml")["project"]["version"]

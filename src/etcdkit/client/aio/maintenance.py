@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
 from typing import Final
 
 from etcdkit.base.disk.files import open_private
@@ -32,7 +30,7 @@ DIGEST_BYTES: Final = 32
 
 async def download_snapshot(
     client: AsyncRpcClient,
-    path: str | Path,
+    path: str | os.PathLike[str],
     open_timeout: float | None,
     on_part: Callable[[], None] = lambda: None,
 ) -> str:
@@ -41,6 +39,8 @@ async def download_snapshot(
     Raise EtcdError or OSError; then there is no such file. `on_part` is called when the file is open, and for each
     part that arrives.
     """
+    import hashlib  # late: it loads OpenSSL, which most programs that import the client do not need
+
     digest, tail, size, version = hashlib.sha256(), b"", 0, ""
     file = open(path, "wb", opener=open_private)
     try:
@@ -174,7 +174,7 @@ class AsyncMaintenance:
                 return
         raise NotLeader
 
-    async def save_snapshot(self, path: str | Path) -> None:
+    async def save_snapshot(self, path: str | os.PathLike[str]) -> None:
         """Write the database of a member to a new file, from which `etcdutl snapshot restore` makes a cluster.
 
         ```python
@@ -184,14 +184,15 @@ class AsyncMaintenance:
         The file has that name only when it is on disk, and its checksum is right. Others cannot read it: it holds all
         values, and the hashes of passwords.
         """
-        part = Path(f"{path}.part")
+        part = f"{os.fspath(path)}.part"
         try:
             await download_snapshot(borrow_rpc(self._client), part, USE_DEFAULT)
-            part.replace(path)
+            os.replace(part, path)
         except EtcdError as error:
             raise explain(error) from None
         finally:
-            part.unlink(missing_ok=True)
+            with suppress(FileNotFoundError):
+                os.unlink(part)
 
     # -- downgrades: each returns the version that the cluster has now
 
