@@ -96,6 +96,7 @@ class AsyncClient:
 
         `ca`, `cert`, `key`: PEM files for TLS. Without `key_password`, that of an encrypted key is read from the
         terminal or from standard input. `ssl_context` replaces these four, and alone decides which servers are trusted.
+        It is never reloaded. The client sets ALPN on it, so do not share it with an HTTP library.
 
         `namespace` is put before all keys, and is not shown. `timeout`: seconds for each request with all its
         repetitions, 5 by default; None: no limit. A call's own `timeout=` replaces it.
