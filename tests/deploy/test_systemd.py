@@ -18,11 +18,7 @@ PAGE = "docs/deploy/production.md"
 INSTALL_WHEEL, INSTALL = shell_blocks(PAGE, "2. Install")
 LINK, INSTALL_UNIT = re.split(r"(?m)^(?=install -D)", INSTALL)
 UPGRADE, ROLL_BACK = shell_blocks(PAGE, "Upgrade")
-MAKE_LINK = """systemctl stop etcd
-mv -T /opt/etcdkit /opt/etcdkit-old && ln -s /opt/etcdkit-old /opt/etcdkit
-sed -i '1s|/opt/etcdkit/|/opt/etcdkit-old/|' /opt/etcdkit-old/bin/etcd* /opt/etcdkit-old/bin/pip*
-systemctl start etcd
-"""
+(MAKE_LINK,) = shell_blocks("contrib/README.md", "Files of older releases")
 RESTORE = """etcdutl snapshot restore /var/lib/etcd-backup --revision 0 --data-dir /var/lib/etcd/restored
 chown -R etcd: /var/lib/etcd/restored
 systemctl stop etcd
