@@ -9,7 +9,7 @@ Fields have the order and the names of the .proto file. Exceptions, all from Go'
 from __future__ import annotations
 
 from binascii import b2a_base64
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -127,13 +127,14 @@ class JsonPrinter(Printer):
     def _message(self, response: Message) -> None:
         is_about_members = "members" in response.DESCRIPTOR.fields_by_name
         hex_ids = self._hex and is_about_members and self.behavior.has_hex_member_json
-        self._out.writelines(map(str.encode, _pieces(response, _STORAGE_DETAILS, hex_ids)))
+        self._write(_pieces(response, _STORAGE_DETAILS, hex_ids))
         self.line(b"")
 
     def watch(self, response: rpc.WatchResponse) -> None:
-        header, events = ",".join(_header_members(response.header)), ",".join(map(json_event, response.events))
+        self._write([f'{{"Header":{{{",".join(_header_members(response.header))}}},"Events":'])
+        self._write(_list_pieces(response.events, json_event))
         self.line(
-            f'{{"Header":{{{header}}},"Events":[{events}],"CompactRevision":{response.compact_revision},'
+            f',"CompactRevision":{response.compact_revision},'
             f'"Canceled":{_boolean(response.canceled)},"Created":{_boolean(response.created)}}}'
         )
 
@@ -189,6 +190,9 @@ class JsonPrinter(Printer):
                 **details,
             )
         )
+
+    def _write(self, pieces: Iterable[str]) -> None:
+        self._out.writelines(map(str.encode, pieces))
 
     def _detailed(self, response: Message) -> str:
         return json_message(response, hidden=() if self.behavior.prints_storage_details else _STORAGE_DETAILS)

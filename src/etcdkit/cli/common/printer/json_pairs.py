@@ -1,6 +1,6 @@
 """Key-value pairs and events in the JSON format.
 
-They come in great numbers, so their fields are not looked up in descriptors, and this module is compiled.
+They come in great numbers, so their fields are not looked up in descriptors.
 """
 
 from __future__ import annotations
