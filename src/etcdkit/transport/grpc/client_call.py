@@ -10,7 +10,6 @@ from collections.abc import Sequence
 from math import ceil
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.certificates.socket_name import certificate_name
 from etcdkit.base.errors import (
     CANCELED,
     DEADLINE_EXCEEDED,
@@ -91,7 +90,11 @@ class Address:
     @property
     def server_name(self) -> str:
         """The name that the server's certificate must have; for a unix socket the file name up to a colon, as in Go."""
-        return certificate_name(self.unix_path) if self.unix_path else self.host
+        if not self.unix_path:
+            return self.host
+        from etcdkit.base.certificates.socket_name import certificate_name  # late: etcdctl seldom needs it
+
+        return certificate_name(self.unix_path)
 
     @property
     def authority(self) -> bytes:
