@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
+from urllib.request import urlopen
 
 import pytest
 
@@ -17,9 +19,10 @@ from etcdkit.pb import rpc_pb2 as rpc
 from tests.e2e.followers import Follower
 from tests.e2e.python_followers import FollowerThread
 from tests.support.compat.auth_matrix import CHEAP
+from tests.support.compat.proxies import running_proxy
 from tests.support.harness import EtcdProcess, free_port, start_etcd
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.slow(order=5)
 
@@ -128,6 +131,29 @@ def test_a_member_that_refuses_its_own_tokens_is_left(endpoint_with_password, mo
         monkeypatch.setattr(client, "authenticate", authenticate)
         monkeypatch.setattr(client, "_prepare", spoil_token)
         assert client.kv.put(b"k", b"v", timeout=PATIENCE_SECONDS).header.revision == 2
+
+
+def test_a_lock_waiter_logs_in_again_if_the_grpc_proxy_ends_its_watch(tmp_path):
+    etcd, proxy = ours_binary("etcd"), f"127.0.0.1:{free_port()}"
+    login = {"user": "root", "password": "pw", "timeout": PATIENCE_SECONDS}
+
+    def is_watched():
+        with urlopen(f"{member.client_url}/metrics") as response:
+            return b"\netcd_debugging_mvcc_watcher_total 1\n" in response.read()
+
+    with start_etcd(tmp_path, binary=etcd, flags=CHEAP) as member, ThreadPoolExecutor() as threads:
+        flags = ["grpc-proxy", "start", f"--listen-addr={proxy}", f"--endpoints={member.endpoint}"]
+        with (
+            running_proxy(etcd, flags, tmp_path / "proxy.log", ready="started gRPC proxy"),
+            Client(member.endpoint, **login) as holder,
+            Client(proxy, **login) as waiter,
+            RpcClient([member.endpoint]) as admin,
+        ):
+            with holder.lock("job"):
+                acquired = threads.submit(waiter.lock("job").acquire, timeout=PATIENCE_SECONDS)
+                wait_until(is_watched, "the waiter watches")
+                enable_authentication(admin)
+            assert acquired.result()
 
 
 def enable_authentication(client: RpcClient) -> None:

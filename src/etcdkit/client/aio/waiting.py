@@ -18,7 +18,7 @@ from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.runtime import sleep
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
-from etcdkit.client.core.failure import explain, is_transient
+from etcdkit.client.core.failure import NEEDS_LOGIN, classify, explain, is_transient
 from etcdkit.client.core.watch import Output
 from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.rpc import method
@@ -93,6 +93,8 @@ class AsyncWait:
                     update = await watch.next_update(None if seconds == inf else max(seconds, 0.0))
                 except TimeoutError:
                     continue
+                if update.kind is Output.DISCONNECTED and update.error and classify(update.error) in NEEDS_LOGIN:
+                    return None  # the gRPC proxy cannot go on with the old token; the next read logs in again
                 if update.kind in (Output.DISCONNECTED, Output.ENDED):  # the next read tells why there is no member
                     raise update.error or Closed
                 self._events.extend(map(self.scope.space.event, update.response.events))
