@@ -99,7 +99,6 @@ nav:
       - reference/commands.md
       - reference/formats.md
       - reference/differences.md
-      - reference/benchmark-results.md
       - Python: reference/python.md
       - Changelog: repository/CHANGELOG.md
   - Internals:

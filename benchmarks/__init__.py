@@ -13,7 +13,6 @@ Scenarios, which `catalogue` lists:
     cluster     three members, load to the leader
     failover    the longest put while the leader goes away; failover_chart, a command of its own, draws it
     fleet       2,000 clients of clientv3 through restarts, and the cost of a forwarded keep-alive
-    watches     one put, and a thousand watchers
     stores      memory use, and the start with a large store
     full_size   routine work on the store of a Kubernetes cluster, at six scales
     large       maintenance of millions of small keys
@@ -21,7 +20,7 @@ Scenarios, which `catalogue` lists:
     growth      the cost of a small request when the state is ten times as large
     storms      overload of members with 512 MiB
     starts      the CPU time of a member's start, and of etcdctl
-    v2, python_clients, tool_loads      the v2 API, the Python client, and etcd's own `benchmark` tool
+    queues      the client's queue beside Procrastinate
 
 Commands of their own:
 
@@ -42,5 +41,5 @@ Shared:
 
 The tests use these modules too. No module here imports a test's.
 
-How to read the results, and what they do not show: docs/start/benchmarks.md.
+README.md has the methods, and RESULTS.md the figures.
 """

@@ -1,4 +1,4 @@
-"""The command line of the benchmark, `python -m benchmarks` or `make bench`; the results: docs/start/benchmarks.md."""
+"""The command line of the benchmark, `python -m benchmarks` or `make bench`; the results: RESULTS.md."""
 
 from __future__ import annotations
 
@@ -69,8 +69,7 @@ def main(arguments: list[str]) -> int:
             )
             if not (names or options.write):
                 scenarios = leave_out_impossible(bench, scenarios)
-            has_v2 = any(scenario in catalogue.V2 for scenario in scenarios)
-            about = describe_machine(bench.folder, has_v2=has_v2)
+            about = describe_machine(bench.folder)
             print("\n".join(about), flush=True)
             try:
                 run = run_all(bench, scenarios, 1 if options.quick else options.rounds, SERVERS.get(options.server))
@@ -160,7 +159,7 @@ def show(run: Run) -> None:
 
 
 def show_stores(run: Run, stores: list[KubernetesStore]) -> None:
-    """Print the tables of the Kubernetes stores as Markdown, for docs/reference/benchmark-results.md."""
+    """Print the tables of the Kubernetes stores as Markdown, for RESULTS.md."""
     for store in stores:
         print(f"\n{store.scale.name}:\n\n{tables.steps_table(run, store)}")
 

@@ -20,7 +20,6 @@ from benchmarks.full_size.steps import LARGEST_STEPS, STEADY_UPDATES
 from benchmarks.growth import GROWTH
 from benchmarks.large import LargeStore
 from benchmarks.pauses import LoopPauses
-from benchmarks.python_clients import PythonCalls
 from benchmarks.queues import QueueJobs
 from benchmarks.real import LargeValues, LeaderMemory, Paced, WatchDelay
 from benchmarks.requests import DistinctPuts, H2loadReads, H2loadWrites, Shape, WritesOnH2
@@ -29,12 +28,8 @@ from benchmarks.secured import OverTls, WithTokens
 from benchmarks.starts import Starts
 from benchmarks.stores import ManyKeys, MemoryAfterPuts
 from benchmarks.storms import STORMS
-from benchmarks.tool_loads import TOOL_LOADS
-from benchmarks.v2 import V2Calls, V2Wakes
-from benchmarks.watches import FanOut
 
 PER_SECOND: Final = "req/s"
-EVENTS: Final = "events/s"
 MIB: Final = "MiB"
 
 
@@ -171,57 +166,6 @@ CLUSTER_READS: Final = OnCluster(
     )
 )
 
-WATCHES: Final = (
-    FanOut(
-        row=Row(name="watch-one-stream", title="one put to 1,000 watchers on one stream", unit=EVENTS, target=1.0),
-        connections=1,
-        streams_per_connection=1,
-        watchers_per_stream=1000,
-        puts=500,
-    ),
-    FanOut(
-        row=Row(name="watch-100-streams", title="one put to 100 streams x 10 watchers", unit=EVENTS, target=1.0),
-        connections=10,
-        streams_per_connection=10,
-        watchers_per_stream=10,
-        puts=500,
-    ),
-)
-
-V2: Final = (
-    V2Calls(row=request_row("v2-put", "v2: put 256 B, 100x1", 1.5), method="PUT", connections=100, requests=40_000),
-    V2Calls(row=request_row("v2-get", "v2: get one key, 100x1", 1.5), method="GET", connections=100, requests=80_000),
-    V2Wakes(
-        row=Row(name="v2-wait", title="v2: one put to 1,000 waiting clients", unit=EVENTS, target=1.5),
-        waiting=1000,
-        writes=50,
-    ),
-)
-
-# Our Python client beside another one; both talk to a member of ours.
-PYTHON_CLIENTS: Final = tuple(
-    PythonCalls(
-        row=request_row(f"python-{method}-{other}", f"Python client: {method}, {shape}, beside {other}", 3.0),
-        ours=ours,
-        other=other,
-        method=method,
-        calls=calls,
-    )
-    for ours, other, shape, calls in (
-        ("etcdkit", "etcd3gw", "one at a time", 5_000),
-        ("etcdkit-async", "aetcd", "400 at a time", 20_000),
-    )
-    for method in ("get", "put")
-) + (
-    PythonCalls(
-        row=request_row("python-h2-get-etcd3", "Python client on h2: get, one at a time, beside python-etcd3", 0.8),
-        ours="etcdkit-h2",
-        other="etcd3",
-        method="get",
-        calls=5_000,
-    ),
-)
-
 MEMORY_AFTER_PUTS: Final = MemoryAfterPuts(
     row=Row(
         name="memory-puts", title="memory after 300,000 puts of one key", unit=MIB, target=1.0, lower_is_better=True
@@ -291,9 +235,6 @@ SCENARIOS: Final[tuple[Scenario, ...]] = (
     *OVER_TLS,
     *CLUSTER_PUTS,
     CLUSTER_READS,
-    *WATCHES,
-    *V2,
-    *PYTHON_CLIENTS,
     QueueJobs(),
     MEMORY_AFTER_PUTS,
     MANY_KEYS,
@@ -317,7 +258,6 @@ ON_REQUEST: Final[tuple[Scenario, ...]] = (
     FleetRestarts(),
     KeepAlives(),
     *STORMS,
-    *TOOL_LOADS,
 )
 ALL: Final = (*SCENARIOS, *ON_REQUEST)
 

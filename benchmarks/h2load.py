@@ -44,36 +44,17 @@ def run_h2load(
     access: Access = OPEN,
 ) -> H2loadRun:
     """Make `requests` calls on `connections`, `streams` at a time on each, in one thread. The caller limits them."""
-    return _run(
-        [
-            f"--clients={connections}",
-            f"--max-concurrent-streams={streams}",
-            f"--data={body}",
-            "--header=content-type: application/grpc",
-            "--header=te: trailers",
-            *([f"--header=token: {access.token.decode()}"] if access.token else []),
-            f"{access.scheme}://{address}{path.decode()}",
-        ],
-        requests,
-    )
-
-
-def run_h2load_http1(
-    address: str, path: str, method: str, form: Path | None, connections: int, requests: int
-) -> H2loadRun:
-    """Like `run_h2load`, with HTTP/1.1 and one request at a time on each connection; `form` is the body of a PUT."""
-    words = ["--header=content-type: application/x-www-form-urlencoded", f"--data={form}"] if form else []
-    return _run(
-        ["--h1", f"--clients={connections}", f"--header=:method: {method}", *words, f"http://{address}{path}"], requests
-    )
-
-
-def _run(words: list[str], requests: int) -> H2loadRun:
     command = [
         find_h2load(),
         "--threads=1",
         f"--requests={requests}",
-        *words,
+        f"--clients={connections}",
+        f"--max-concurrent-streams={streams}",
+        f"--data={body}",
+        "--header=content-type: application/grpc",
+        "--header=te: trailers",
+        *([f"--header=token: {access.token.decode()}"] if access.token else []),
+        f"{access.scheme}://{address}{path.decode()}",
     ]
     before = _children_cpu_seconds()
     with tempfile.TemporaryFile() as output:

@@ -10,21 +10,32 @@ import sys
 from pathlib import Path
 
 from benchmarks.h2load import find_h2load
-from benchmarks.member import CURRENT_ETCD, REPOSITORY, Contender
+from benchmarks.member import REPOSITORY, Contender
 from benchmarks.process import clean_environment
 
 
-def describe_machine(folder: Path, *, has_v2: bool = False) -> list[str]:
+def describe_machine(folder: Path) -> list[str]:
     """Return the description, one line per item, without names of hosts, users or folders."""
     return [
-        f"machine: {cpu_model()}, {os.cpu_count()} cores, {memory_gib():.0f} GiB, "
-        f"Linux {platform.release().partition('-')[0]}, data on {file_system(folder)}",
-        f"etcdkit: Python {platform.python_version()}, uvloop {version('uvloop')}, "
-        f"lmdb {version('lmdb')}, protobuf {version('protobuf')}",
-        f"etcd: {first_line([str(Contender.ETCD.executable), '--version']).removeprefix('etcd Version: ')}"
-        + (" (3.5.1 in rows of the v2 API)" if has_v2 and Contender.ETCD.executable == CURRENT_ETCD else ""),
+        describe_hardware(folder),
+        describe_python(),
+        f"etcd: {first_line([str(Contender.ETCD.executable), '--version']).removeprefix('etcd Version: ')}",
         f"load: {first_line([find_h2load(), '--version'])}, and our own client",
     ]
+
+
+def describe_hardware(folder: Path) -> str:
+    return (
+        f"machine: {cpu_model()}, {os.cpu_count()} cores, {memory_gib():.0f} GiB, "
+        f"Linux {platform.release().partition('-')[0]}, data on {file_system(folder)}"
+    )
+
+
+def describe_python() -> str:
+    return (
+        f"etcdkit: Python {platform.python_version()}, uvloop {version('uvloop')}, "
+        f"lmdb {version('lmdb')}, protobuf {version('protobuf')}"
+    )
 
 
 def cpu_model() -> str:

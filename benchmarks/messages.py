@@ -12,9 +12,7 @@ from etcdkit.pb import kv_pb2, rpc_pb2
 
 VALUE_BYTES: Final = 256
 KEY: Final = b"benchkey"
-# It occurs once in every event of the key and nowhere else: a client counts events by it, without decoding them.
-EVENT_MARK: Final = b"\x07event-of-bench\x07"
-VALUE: Final = EVENT_MARK + b"v" * (VALUE_BYTES - len(EVENT_MARK))
+VALUE: Final = b"v" * VALUE_BYTES
 # Odd, and therefore invertible modulo 2^64 (derived from the golden ratio, Knuth 6.4).
 SPREAD: Final = 0x9E3779B97F4A7C15
 RANGE_KEYS: Final = 1000
@@ -101,12 +99,6 @@ def range_all() -> bytes:
 
 def count_all() -> bytes:
     return rpc_pb2.RangeRequest(key=EVERY_KEY, range_end=EVERY_KEY, count_only=True).SerializeToString()
-
-
-def watch(key: bytes = KEY) -> bytes:
-    request = rpc_pb2.WatchRequest()
-    request.create_request.key = key
-    return request.SerializeToString()
 
 
 def watch_prefix(prefix: bytes) -> bytes:

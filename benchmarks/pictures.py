@@ -1,4 +1,4 @@
-"""Which results the charts of docs/start/benchmarks.md show."""
+"""Which results the charts of the manual and RESULTS.md show."""
 
 from __future__ import annotations
 

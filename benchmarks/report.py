@@ -1,4 +1,4 @@
-"""The table of results, for the terminal and for docs/start/benchmarks.md."""
+"""The table of results, for the terminal and for RESULTS.md."""
 
 from __future__ import annotations
 
@@ -172,7 +172,7 @@ def cores_table(run: Run) -> str:
 
 
 def documents(run: Run, about: list[str]) -> list[str]:
-    """Return the generated parts of docs/start/benchmarks.md. Targets and remarks on the run stay in the terminal."""
+    """Return the generated parts of RESULTS.md. Targets and remarks on the run stay in the terminal."""
     facts = ";\n".join("; ".join(about[at : at + 2]) for at in range(0, len(about), 2))
     light, busy = (
         markdown(table(dataclasses.replace(run, results=[one for one in run.results if matches(one.row, group)])))
@@ -187,7 +187,7 @@ def documents(run: Run, about: list[str]) -> list[str]:
 
 
 def failover_document(run: Run) -> str:
-    """Return the failover table of docs/reference/benchmark-results.md, which comes from a run of its own."""
+    """Return the failover table of RESULTS.md, which comes from a run of its own."""
     lines = [
         f"The longest put in ms: the median and the range of {run.rounds} rounds. Failed puts are summed over all.",
         "",

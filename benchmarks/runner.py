@@ -22,7 +22,6 @@ from benchmarks.machine import read_cpu_ticks
 from benchmarks.member import WITH_DEFAULTS, Contender, choose_contenders
 from benchmarks.pauses import LoopPauses
 from benchmarks.process import BenchError
-from benchmarks.python_clients import PythonCalls
 from benchmarks.queues import QueueJobs
 from benchmarks.requests import DistinctPuts
 from benchmarks.scenario import Row, Sample, Scenario, Workbench
@@ -158,7 +157,7 @@ def _contenders_of(scenario: Scenario) -> list[Contender]:
         return [Contender.OURS]
     if isinstance(scenario, DiskWrites):
         return list(SIDES)
-    if isinstance(scenario, PythonCalls | QueueJobs):  # those rows compare two client libraries, not servers
+    if isinstance(scenario, QueueJobs):  # those rows compare two client libraries, not servers
         return [Contender.OURS, Contender.ETCD]
     if scenario in (*REAL, *FAILOVER, *STORMS) or isinstance(scenario, KubernetesStore | Everyday):
         return [Contender.OURS, Contender.ETCD]  # against a current etcd

@@ -39,32 +39,6 @@ class LoadJob:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class WatchJob:
-    """Watches of one key (connections, streams on each, watchers on each stream), and the puts to that key."""
-
-    address: str
-    connections: int
-    streams_per_connection: int
-    watchers_per_stream: int
-    puts: int
-    warm_up: int
-
-    @property
-    def watchers(self) -> int:
-        return self.connections * self.streams_per_connection * self.watchers_per_stream
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class WaitJob:
-    """Clients of the v2 API that wait for the next event at `path`. The warm-up has as many writes again."""
-
-    address: str
-    path: str
-    waiting: int
-    writes: int
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class ProbeJob:
     """Puts of random ones of `keys` distinct keys, until `Client.end`. `file` gets their times."""
 
@@ -118,7 +92,7 @@ class PodJob:
     per_second: int
 
 
-Job = LoadJob | WatchJob | WaitJob | ProbeJob | PacedJob | UpdateJob | DelayJob | PodJob
+Job = LoadJob | ProbeJob | PacedJob | UpdateJob | DelayJob | PodJob
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

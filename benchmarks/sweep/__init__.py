@@ -1,6 +1,6 @@
 """The CPU time of each feature through each interface, at two sizes, beside the fastest peer.
 
-    __main__ > measure (one row: prepare, warm up, take turns) > report
+    __main__ > measure (one row: prepare, warm up, take turns) > report > manual
 
     row         what a row is, and what it is given
     shapes      keys and values, drawn from the seed

@@ -15,8 +15,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.__main__ import EXIT_FAILED, EXIT_INTERRUPTED, end_as_by_ctrl_c, positive
+from benchmarks.machine import describe_hardware, describe_python
+from benchmarks.member import REPOSITORY
 from benchmarks.process import end_all
-from benchmarks.sweep import report
+from benchmarks.sweep import manual, report
 from benchmarks.sweep.measure import Result, measure
 from benchmarks.sweep.row import Lab, Row
 from benchmarks.sweep.rows import TABLES
@@ -46,7 +48,12 @@ def main(arguments: list[str]) -> int:
     finally:
         end_all()
     print("", *report.summary(results), f"It took {time.monotonic() - begin:.0f} s.", sep="\n")
-    return EXIT_FAILED if any(result.failure for result in results) else 0
+    if any(result.failure for result in results):
+        return EXIT_FAILED
+    if options.write:
+        machine = describe_hardware(Path(options.dir or tempfile.gettempdir()))
+        manual.publish(results, [machine, describe_python(), str(shape)], REPOSITORY)
+    return 0
 
 
 def measure_table(rows: Sequence[Row[Any]], shape: Shape, options: argparse.Namespace) -> Iterator[Result]:
@@ -72,7 +79,11 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--turns", type=positive, default=TURNS_DEFAULT, metavar="N", help="of each row; default 3")
     parser.add_argument("--quick", action="store_true", help="one turn of a fiftieth: shows that it works, no more")
     parser.add_argument("--dir", metavar="FOLDER", help="where to make the temporary folder; a real disk, not a tmpfs")
-    return parser.parse_args(arguments)
+    parser.add_argument("--write", action="store_true", help="put the results into SWEEP.md and the manual")
+    options = parser.parse_args(arguments)
+    if options.write and (options.quick or options.only.pattern or options.ours != parser.get_default("ours")):
+        parser.error("--write wants all rows of this installation: no --quick, --only or --ours")
+    return options
 
 
 def row_pattern(text: str) -> re.Pattern[str]:

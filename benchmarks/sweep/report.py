@@ -12,7 +12,7 @@ from benchmarks.sweep.row import OURS, Cost
 GROWTH_MAX: Final = 12.0
 WORST_ROWS: Final = 15
 HEADINGS: Final = ("row", "larger size", "ours, ms", "peer, ms", "peer", "ratios", "growth")
-WIDTHS: Final = (30, 22, 15, 15, 14, 11, 6)
+WIDTHS: Final = (26, 17, 14, 14, 14, 11, 6)
 
 
 def heading() -> str:
@@ -50,10 +50,15 @@ def mean_ratio(results: Sequence[Result]) -> float:
     return statistics.geometric_mean(ratio for one in results for ratio in ratios_of(one))
 
 
+def rows_behind(results: Sequence[Result]) -> list[Result]:
+    """Return the rows that cost more than the peer in the mean of both sizes, the worst first."""
+    return sorted((one for one in compared(results) if mean_ratio([one]) > 1), key=lambda one: -mean_ratio([one]))
+
+
 def summary(results: Sequence[Result]) -> list[str]:
     lines = []
     if work := compared(results):
-        behind = sum(mean_ratio([one]) > 1 for one in work)
+        behind = len(rows_behind(work))
         lines.append(f"Geometric mean of {len(work)} rows, without starts: {mean_ratio(work):.2f}. Behind: {behind}.")
         worst = sorted(work, key=lambda one: -max(ratios_of(one)))[:WORST_ROWS]
         lines.append("Worst: " + "; ".join(f"{one.row.name} {_both(ratios_of(one))}" for one in worst) + ".")

@@ -30,7 +30,7 @@ def read_figures(pages, label):
 )
 def test_the_readme_rounds_the_figures_of_the_benchmarks(readme_row, benchmark_row, scale):
     shown = read_figures(["README.md"], readme_row)
-    measured = read_figures(["docs/start/benchmarks.md", "docs/reference/benchmark-results.md"], benchmark_row)
+    measured = read_figures(["benchmarks/RESULTS.md"], benchmark_row)
 
     assert shown
     for short, exact in zip(shown, measured, strict=True):

@@ -18,6 +18,7 @@ from benchmarks.sweep.shapes import STORED, Pair
 
 KEYS: Final = 200
 WAKES: Final = 5
+CONNECTIONS: Final = 50
 WITH_V2: Final = Access(flags=("--enable-v2",))
 FORM: Final = {"Content-Type": "application/x-www-form-urlencoded"}
 
@@ -83,6 +84,23 @@ def set_keys(server: Server, case: Case, **fields: object) -> Action:
     return action
 
 
+def at_once(server: Server, case: Case, method: str) -> Action:
+    """Send one request on each of many connections, and then read the answers."""
+    connections = [server.http(case) for _ in range(CONNECTIONS)]
+    pairs = case.fresh if method == "PUT" else some_stored(case, GETS)
+
+    def action() -> None:
+        for at in range(0, len(pairs), CONNECTIONS):
+            sent = list(zip(connections, pairs[at:], strict=False))
+            for http, (key, value) in sent:
+                form = urlencode({"value": value}).encode() if method == "PUT" else None
+                http.send(method, f"/v2/keys{key.decode()}", form, FORM)
+            for http, pair in sent:
+                expect("node", _pairs_below(json.loads(http.receive().read())["node"]), [pair])
+
+    return action
+
+
 def swap(server: Server, case: Case) -> Action:
     http, key = server.http(case), case.prefix + b"key"
 
@@ -125,9 +143,11 @@ def wait(server: Server, case: Case) -> Action:
 ROWS: Final = (
     Row("v2-get", KEYS, "keys", filled, get, peers=UPSTREAM_V2),
     Row("v2-get-quorum", KEYS, "keys", filled, partial(get, quorum="true"), peers=UPSTREAM_V2),
+    Row("v2-get-concurrent", KEYS, "keys", filled, partial(at_once, method="GET"), peers=UPSTREAM_V2),
     Row("v2-list", KEYS, "keys", filled, whole, peers=UPSTREAM_V2),
     Row("v2-list-sorted", KEYS, "keys", filled, partial(whole, is_sorted="true"), peers=UPSTREAM_V2, is_sort=True),
     Row("v2-set", 50, "keys", writable, set_keys, Cost.WRITES, UPSTREAM_V2),
+    Row("v2-set-concurrent", 100, "keys", writable, partial(at_once, method="PUT"), Cost.WRITES, UPSTREAM_V2),
     Row("v2-set-ttl", 30, "keys", writable, partial(set_keys, ttl=3600), Cost.WRITES, UPSTREAM_V2),
     Row("v2-swap", 30, "swaps", writable, swap, Cost.WRITES, UPSTREAM_V2),
     Row("v2-queue", 20, "keys", writable, queue, Cost.WRITES, UPSTREAM_V2),

@@ -13,7 +13,7 @@ def names(*only: str) -> list[str]:
 
 def test_no_name_selects_everything_but_the_large_stores() -> None:
     stores = ("small", "medium", "full", "steady", "8gb", "16gb", "10m")
-    large = names("large", "pauses", *stores, "fleet", "storm", "tool")
+    large = names("large", "pauses", *stores, "fleet", "storm")
     assert names() + names("growth") + large == [row.name for row in catalogue.all_rows()]
     assert len(large) > 10
     assert len(set(names())) == len(names())

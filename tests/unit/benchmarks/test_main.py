@@ -43,23 +43,21 @@ def processes_below(folder: Path) -> list[str]:
 
 @pytest.mark.needs("h2load", "binding")
 def test_a_quick_run_measures_both_and_prints_every_row(tmp_path: Path) -> None:
-    """By h2load, by our own client, with tokens, over TLS, a cluster, watchers: all that can go wrong here."""
-    only = "distinct-1x1,auth-jwt,tls-range,cluster-put-100x1,watch-100-streams,v2-wait"
+    """By h2load, by our own client, with tokens, over TLS, a cluster: all that can go wrong here."""
+    only = "distinct-1x1,auth-jwt,tls-range,cluster-put-100x1"
     done = run(tmp_path, "--quick", f"--only={only}")
 
     assert done.returncode == 0, done.stdout + done.stderr
     table = done.stdout.partition("\n\n")[2].splitlines()
-    titles = [line.split("  ")[0] for line in table[1:8]]
+    titles = [line.split("  ")[0] for line in table[1:6]]
     assert titles == [
         "put 256 B, distinct keys, 1x1",
         "put 256 B, JSON Web Token, 100x10",
         "put 256 B, JSON Web Token, 100x10: of those without",
         "range of one key over TLS, serializable, 100x10",
         "three members, put 256 B, one key, 100x1",
-        "one put to 100 streams x 10 watchers",
-        "v2: one put to 1,000 waiting clients",
     ]
-    for line in table[1:8]:
+    for line in table[1:6]:
         assert "FAILED" not in line
         assert line.replace(" share ", "/s ").split("/s ", 1)[1].split()[0].replace(".", "").isdigit(), (
             f"no ratio in {line!r}"
@@ -97,10 +95,10 @@ def test_an_unknown_name_is_refused_with_those_there_are(tmp_path: Path) -> None
 
 
 def test_pieces_are_not_written_to_the_document(tmp_path: Path) -> None:
-    before = (REPOSITORY / "docs/start/benchmarks.md").read_bytes()
+    before = (REPOSITORY / "benchmarks/RESULTS.md").read_bytes()
 
     done = run(tmp_path, "--write", "--only=put")
 
     assert done.returncode == 2
     assert "--write wants all rows" in done.stderr
-    assert (REPOSITORY / "docs/start/benchmarks.md").read_bytes() == before
+    assert (REPOSITORY / "benchmarks/RESULTS.md").read_bytes() == before

@@ -1,6 +1,7 @@
 """The charts and tables that runs put into a copy of the manual."""
 
 import shutil
+from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
@@ -18,6 +19,7 @@ from benchmarks.scenario import Sample
 @pytest.fixture
 def docs(tmp_path, monkeypatch):
     monkeypatch.setattr(manual, "DOCS", shutil.copytree(manual.DOCS, tmp_path / "docs"))
+    monkeypatch.setattr(manual, "RESULTS", Path(shutil.copy(manual.RESULTS, tmp_path)))
     return manual.DOCS
 
 
@@ -39,8 +41,8 @@ def test_a_run_writes_its_table_and_a_chart_with_the_rounds_that_ran(docs, part,
     manual.publish(run, ["machine: one"], part)
 
     assert "median of 3 rounds" in (docs / f"benchmarks/{picture}.svg").read_text()
-    assert (docs / manual.OVERVIEW).read_text().count(f"(../benchmarks/{picture}.svg)") == 1
-    assert cells in (docs / (manual.RESULTS if part else manual.OVERVIEW)).read_text()
+    assert manual.RESULTS.read_text().count(f"(../docs/benchmarks/{picture}.svg)") == 1
+    assert cells in manual.RESULTS.read_text()
 
 
 def test_a_run_of_the_queue_writes_its_table(docs):
@@ -51,7 +53,7 @@ def test_a_run_of_the_queue_writes_its_table(docs):
 
     manual.publish(run, ["machine: one"], "queue")
 
-    assert "| one job at a time | 500 | 200 | 2.50 |" in (docs / manual.RESULTS).read_text()
+    assert "| one job at a time | 500 | 200 | 2.50 |" in manual.RESULTS.read_text()
 
 
 def test_bars_are_as_long_as_their_medians():

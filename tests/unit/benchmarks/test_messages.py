@@ -22,10 +22,5 @@ def test_a_transaction_puts_the_keys_asked_for() -> None:
     assert not txn.compare
 
 
-def test_the_mark_stands_once_in_a_value() -> None:
-    """Events are counted by it."""
-    assert messages.put().count(messages.EVENT_MARK) == 1
-
-
 def test_a_body_is_framed_for_grpc() -> None:
     assert messages.framed(b"abc") == b"\0\0\0\0\x03abc"

@@ -69,7 +69,7 @@ def test_tables_and_chart_are_written_into_the_document(tmp_path):
     for result in run.results:
         result.samples[Contender.OURS] = [Sample(value=40_000.0, server_cpu_us=25.0)]
         result.samples[Contender.ETCD] = [Sample(value=10_000.0, server_cpu_us=125.0)]
-    path = shutil.copy(manual.DOCS / manual.OVERVIEW, tmp_path / "benchmarks.md")
+    path = shutil.copy(manual.RESULTS, tmp_path / "benchmarks.md")
     for part in report.documents(run, ["machine: one"]):
         report.write_document(path, part)
     text, chart = path.read_text(), pictures.draw(run)

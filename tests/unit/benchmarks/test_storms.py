@@ -5,7 +5,6 @@ import pytest
 from benchmarks.member import Contender
 from benchmarks.scenario import Workbench
 from benchmarks.storms import STORMS, TOOL, Storm
-from benchmarks.tool_loads import TOOL_LOADS
 from tests.support.machine import need
 
 pytestmark = pytest.mark.slow(order=5)
@@ -23,11 +22,6 @@ def test_a_storm_gives_all_its_rows(tmp_path):
     assert set(samples) == {row.name for row in STORMS[0].rows}
     assert samples["storm-lists-time"].failed == samples["storm-lists-killed"].value == 0
     assert samples["storm-lists-memory"].value > 10
-
-
-@pytest.mark.parametrize("load", TOOL_LOADS, ids=lambda load: load.name)
-def test_a_load_of_the_tool_gives_its_row(tmp_path, load):
-    assert load.measure(Workbench(tmp_path, quick=True), Contender.OURS)[load.name].value > 0
 
 
 def test_refused_requests_are_counted_for_each_connection(tmp_path):

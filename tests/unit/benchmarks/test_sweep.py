@@ -1,0 +1,131 @@
+"""The sweep: its arithmetic, its pages, and that a wrong answer fails a row."""
+
+import shutil
+import sys
+from contextlib import ExitStack
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from benchmarks.member import REPOSITORY
+from benchmarks.sweep import manual, report
+from benchmarks.sweep.__main__ import main
+from benchmarks.sweep.measure import Result, measure
+from benchmarks.sweep.row import NO_PEER, OURS, Cost, Lab, Lacking, Row
+from benchmarks.sweep.rows import TABLES, reads
+from benchmarks.sweep.servers import filled
+from benchmarks.sweep.shapes import draw_shape
+from etcdkit.pb import rpc_pb2
+
+ROWS = {row.name: row for table in TABLES for row in table}
+SHAPE = replace(draw_shape(1), scale=1.0)
+
+
+@pytest.fixture
+def lab(tmp_path):
+    with ExitStack() as stack:
+        yield Lab(tmp_path, Path(sys.executable).parent, stack)
+
+
+class Clock:
+    seconds = 0.0
+
+    def cpu_seconds(self):
+        return self.seconds
+
+
+def costing(seconds_of, cost):
+    def prepare(clock, case):
+        def action():
+            clock.seconds += seconds_of(case)
+
+        return action
+
+    return Row("made-up", 11, "keys", lambda case: Clock(), prepare, cost)
+
+
+def result(name, **seconds):
+    return Result(row=ROWS[name], sizes=(1, 10), seconds=seconds)
+
+
+def test_names_are_unique():
+    assert len(ROWS) == sum(map(len, TABLES))
+
+
+def test_the_seed_alone_decides_the_keys():
+    first, again, other = (draw_shape(seed).pairs(500) for seed in (1, 1, 2))
+
+    assert first == again != other
+    assert len(dict(first)) == 500 and first != sorted(first)
+
+
+def test_a_command_is_measured_without_its_start(lab):
+    row = costing(lambda case: 50 + case.size * 2 if case.side == OURS else 5 + case.size, Cost.COMMAND)
+
+    assert measure(row, lab, SHAPE, 2).seconds == {OURS: (20, 218), "3.7.4": (10, 109)}
+
+
+def test_a_row_that_ours_lacks_is_shown_and_not_counted(lab):
+    def seconds_of(case):
+        if case.side == OURS:
+            raise Lacking
+        return 1
+
+    found = measure(costing(seconds_of, Cost.TURN), lab, SHAPE, 1)
+
+    assert "lacks it" in report.row_line(found)
+    assert report.summary([found]) == ["Growth above 12: none."]
+
+
+def test_the_summary_takes_the_fastest_peer_and_keeps_starts_apart():
+    results = [
+        result("client-get", ours=(1, 10), aetcd=(4, 80), etcd3=(8, 40)),
+        result("grpc-range", ours=(2, 40), peer=(1, 5)),
+        result("start-member", ours=(9, 9), peer=(1, 1)),
+        result("dashboard-key", ours=(1, 13)),
+    ]
+
+    assert report.summary(results) == [
+        "Geometric mean of 2 rows, without starts: 1.00. Behind: 1.",
+        "Worst: grpc-range 2.00 / 8.00; client-get 0.25 / 0.25.",
+        "Starts: start-member 9.00 / 9.00.",
+        "Growth above 12: grpc-range 20.0; dashboard-key 13.0.",
+    ]
+
+
+def test_a_whole_sweep_writes_its_pages(tmp_path):
+    for folder in ("benchmarks", "docs/start"):
+        (tmp_path / folder).mkdir(parents=True)
+    page = Path(shutil.copy(REPOSITORY / "docs/start/benchmarks.md", tmp_path / "docs/start"))
+    results = [
+        result(name, ours=(3, 30) if name == "v2-get" else (1, 10), **dict.fromkeys(row.peers, (2, 20)))
+        for name, row in ROWS.items()
+    ]
+
+    manual.publish(results, ["machine: one"], tmp_path)
+
+    assert "| health and metrics | 4 | 0.50 |" in page.read_text()
+    assert "in 1 of the sweep's rows. The highest ratios: `v2-get` (1.5)." in page.read_text()
+    assert (tmp_path / "benchmarks/SWEEP.md").read_text().count("\n| ") == len(ROWS) + 2
+
+
+@pytest.mark.parametrize("arguments", [["--only=nothing"], ["--only=("], ["--write", "--only=v2"]])
+def test_wrong_options_are_refused(arguments):
+    with pytest.raises(SystemExit, match="2"):
+        main(arguments)
+
+
+@pytest.mark.slow(order=4)
+def test_a_row_passes_on_a_real_member_and_fails_once_a_key_is_lost(lab):
+    def lose_a_key(server, case):
+        server.grpc(case).call("KV/DeleteRange", rpc_pb2.DeleteRangeRequest(key=case.stored[0][0]))
+        return reads.whole(server, case)
+
+    right, wrong = (
+        measure(Row("list", 10, "keys", filled, prepare, peers=NO_PEER), lab, SHAPE, 1)
+        for prepare in (reads.whole, lose_a_key)
+    )
+
+    assert not right.failure and min(right.seconds[OURS]) > 0
+    assert wrong.failure.startswith("wrong keys") and not wrong.seconds
