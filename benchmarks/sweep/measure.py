@@ -51,6 +51,7 @@ def measure(row: Row[Any], lab: Lab, shape: Shape, turns: int) -> Result:
     small = max(round(row.size * shape.scale), 2)
     sizes = (small, small * FACTOR)
     series: dict[tuple[str, int], _Series] = {}
+    warm_ups: list[_Turn] = []
     try:
         with ExitStack() as stack:
             first = Case(
@@ -58,9 +59,13 @@ def measure(row: Row[Any], lab: Lab, shape: Shape, turns: int) -> Result:
             )
             for side in (OURS, *row.peers):
                 with suppress(Lacking):
-                    for size in (*sizes, 1) if row.cost is Cost.COMMAND else sizes:
+                    for size in (1, *sizes) if row.cost is Cost.COMMAND else sizes:
                         case = replace(first, side=side, size=size, is_large=size > small)
-                        series[side, size] = _Series([_prepare(row, case, number) for number in range(turns + 1)])
+                        if row.cost is not Cost.COMMAND or size == 1:  # one warm-up is enough for a program
+                            warm_ups.append(_prepare(row, case, 0))
+                            warm_ups[-1].action()
+                        series[side, size] = _Series([_prepare(row, case, number + 1) for number in range(turns)])
+            _end(warm_ups)
             _take_turns(row, lab, list(series.values()), turns)
     except (BenchError, EtcdError, OSError, HTTPException) as error:
         return Result(row=row, sizes=sizes, failure=str(error) or repr(error))
@@ -70,17 +75,12 @@ def measure(row: Row[Any], lab: Lab, shape: Shape, turns: int) -> Result:
 
 
 def _prepare(row: Row[Any], case: Case, number: int) -> _Turn:
-    """Turn 0 is the warm-up, and runs at once."""
     case = replace(case, prefix=f"/{row.name}/{case.side}/{case.size}/{number}/".encode(), endings=[])
     target = row.target(case)
-    turn = _Turn(case, target, row.prepare(target, case))
-    if number == 0:
-        turn.action()
-    return turn
+    return _Turn(case, target, row.prepare(target, case))
 
 
 def _take_turns(row: Row[Any], lab: Lab, series: list[_Series], turns: int) -> None:
-    _end([one.turns.pop(0) for one in series])
     if row.cost is Cost.WRITES or (row.cost is Cost.TURN and lab.has_written):
         time.sleep(COMMIT_SECONDS)
         lab.has_written = False

@@ -13,7 +13,7 @@ from benchmarks.sweep.row import NO_PEER, Action, Case, Cost, Row, expect
 from benchmarks.sweep.servers import new_filled, of_ours
 from benchmarks.sweep.shapes import STORED
 
-KEYS: Final = 15_000
+KEYS: Final = 10_000
 FEWER_KEYS: Final = 5_000
 
 

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from benchmarks.sweep.calls import read, wait_for_count
+from benchmarks.sweep.calls import put, read, wait_for_count
 from benchmarks.sweep.row import Action, Case, Cost, Row, expect
 from benchmarks.sweep.servers import Server, writable
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb import v3election_pb2, v3lock_pb2
 
 POLL_SECONDS: Final = 0.001
+EXPIRY_BATCH: Final = 50
 EXPIRY_POLL_SECONDS: Final = 0.2
 # Members raise a shorter one to this.
 SHORT_TTL_SECONDS: Final = 2
@@ -27,15 +28,16 @@ def grant_and_revoke(server: Server, case: Case) -> Action:
     return action
 
 
-def keep_alive(server: Server, case: Case) -> Action:
+def keep_alive(server: Server, case: Case, at_once: bool = False) -> Action:
     grpc = server.grpc(case)
     leases, stream = grpc.grant(case.size), grpc.open("Lease/LeaseKeepAlive")
 
     def action() -> None:
-        for lease in leases:
-            stream.write(pb.LeaseKeepAliveRequest(ID=lease).SerializeToString())
-            answer = pb.LeaseKeepAliveResponse.FromString(read(stream))
-            expect("renewal", (answer.ID, answer.TTL > 0), (lease, True))
+        for batch in [leases] if at_once else [[lease] for lease in leases]:
+            for lease in batch:
+                stream.write(pb.LeaseKeepAliveRequest(ID=lease).SerializeToString())
+            answers = [pb.LeaseKeepAliveResponse.FromString(read(stream)) for _ in batch]
+            expect("renewals", sorted(answer.ID for answer in answers if answer.TTL > 0), sorted(batch))
 
     return action
 
@@ -67,11 +69,14 @@ def revoke_keys(server: Server, case: Case) -> Action:
 
 
 def expire(server: Server, case: Case) -> Action:
-    grpc = server.grpc(case)
+    grpc, pairs = server.grpc(case), case.fresh
 
     def action() -> None:
-        leased = zip(case.fresh, grpc.grant(case.size, SHORT_TTL_SECONDS), strict=True)
-        grpc.call_all("KV/Put", [pb.PutRequest(key=key, value=value, lease=lease) for (key, value), lease in leased])
+        # A few at a time, so that none expires before it has its key.
+        for at in range(0, case.size, EXPIRY_BATCH):
+            batch = pairs[at : at + EXPIRY_BATCH]
+            leased = zip(batch, grpc.grant(len(batch), SHORT_TTL_SECONDS), strict=True)
+            grpc.txn(pb.TxnRequest(success=[put(key, value, lease) for (key, value), lease in leased]))
         case.endings.append(lambda: wait_for_count(grpc, case.prefix, 0, EXPIRY_POLL_SECONDS))
 
     return action

@@ -71,14 +71,15 @@ v2_reading, v2_writing = (partial(proxy, arguments=_v2_proxy, member=one) for on
 
 ROWS: Final = (
     Row("proxy-grpc-get", reads.KEYS, "keys", grpc_reading, reads.get),
-    Row("proxy-grpc-get-cached", reads.KEYS, "keys", grpc_reading, partial(reads.get, serializable=True)),
+    Row("proxy-grpc-get-cached", reads.KEYS, "keys", grpc_reading, partial(reads.get, serializable=True, keys=10)),
     Row("proxy-grpc-range", reads.KEYS, "keys", grpc_reading, reads.whole),
     Row("proxy-grpc-watch-catch-up", reads.KEYS, "events", grpc_reading, watches.catch_up),
     Row("proxy-grpc-put", 30, "puts", grpc_writing, writes.puts),
     Row("proxy-grpc-put-concurrent", 200, "puts", grpc_writing, partial(writes.puts, at_once=50)),
     Row("proxy-grpc-txn-puts", 1_000, "keys", grpc_writing, writes.txn_puts),
     Row("proxy-grpc-watch-fan-out", 50, "watchers", grpc_writing, watches.fan_out),
-    Row("proxy-grpc-keep-alive", 20, "leases", grpc_writing, leases.keep_alive),
+    # Upstream's proxy holds a renewal back for up to half a second.
+    Row("proxy-grpc-keep-alive", 50, "leases", grpc_writing, partial(leases.keep_alive, at_once=True)),
     Row("proxy-tcp-get", reads.KEYS, "keys", tcp_reading, reads.get),
     Row("proxy-tcp-range", reads.KEYS, "keys", tcp_reading, reads.whole),
     Row("proxy-tcp-connect", 20, "connections", tcp_reading, secured.connect),

@@ -23,8 +23,8 @@ def some_stored(case: Case, count: int) -> list[Pair]:
     return list(islice(cycle(case.stored), count))
 
 
-def get(server: Server, case: Case, at_once: int = 1, serializable: bool = False) -> Action:
-    grpc, pairs = server.grpc(case), some_stored(case, GETS)
+def get(server: Server, case: Case, at_once: int = 1, serializable: bool = False, keys: int = GETS) -> Action:
+    grpc, pairs = server.grpc(case), some_stored(case, keys) * (GETS // keys)
     requests = [pb.RangeRequest(key=key, serializable=serializable) for key, _ in pairs]
 
     def action() -> None:
