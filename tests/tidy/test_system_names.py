@@ -34,8 +34,8 @@ PORTABLE = {
     """,
     "socket": """
         AF_INET AF_INET6 AF_UNIX AddressFamily IPPROTO_IPV6 IPPROTO_TCP IPV6_V6ONLY MSG_PEEK SHUT_RDWR SHUT_WR
-        SOCK_DGRAM SOCK_STREAM SOL_SOCKET SO_ERROR SO_REUSEADDR SO_REUSEPORT SO_SNDBUF TCP_NODELAY create_connection
-        gaierror getaddrinfo gethostbyaddr gethostname has_dualstack_ipv6 socket socketpair
+        SOCK_DGRAM SOCK_STREAM SOL_SOCKET SO_ERROR SO_KEEPALIVE SO_REUSEADDR SO_REUSEPORT SO_SNDBUF TCP_NODELAY
+        create_connection gaierror getaddrinfo gethostbyaddr gethostname has_dualstack_ipv6 socket socketpair
     """,
     "termios": "",
     "time": """

@@ -7,7 +7,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options
 from etcdkit.transport.dial.reasons import dial_text
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.srv import SrvTarget
@@ -29,7 +29,7 @@ async def dial(target: SrvTarget, factory: Callable[[], ProtocolT], *, seconds_m
     """Return the protocol that `factory` made, connected over TCP. Raise DialFailed."""
     transport, protocol = await _wait_dial(connect_tcp(factory, target.host, target.port), target, seconds_max)
     sock = transport.get_extra_info("socket")
-    system.set_keepalive(sock, KEEPALIVE_SECONDS)
+    socket_options.set_keepalive(sock, KEEPALIVE_SECONDS)
     return protocol
 
 

@@ -27,7 +27,7 @@ import stat
 from typing import Final
 
 from etcdkit.base.disk.umask import inherited_umask
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options
 from etcdkit.transport.acceptor import Acceptor, Factory
 from etcdkit.transport.dial.lookup import find_places
 
@@ -155,7 +155,7 @@ class Listener:
                 sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0 if self._is_everywhere else 1)
             # Not optional: libuv sets it, too, and drops each connection for which that fails.
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            system.set_keepalive(sock, TCP_KEEPALIVE_SECONDS)
+            socket_options.set_keepalive(sock, TCP_KEEPALIVE_SECONDS)
             sock.bind(address)
             sock.listen(self._backlog)
         except OSError:

@@ -18,7 +18,6 @@ import functools
 import os
 import re
 import signal
-import socket
 import struct
 import sys
 from collections.abc import Callable, Mapping, Set
@@ -49,10 +48,6 @@ _RUSAGE_THREAD: Final = 1
 _SEEK_DATA: Final = 3
 _SEEK_HOLE: Final = 4
 _SYNC_FILE_RANGE_WRITE: Final = 2
-_TCP_KEEPIDLE: Final = 4
-_TCP_KEEPINTVL: Final = 5
-_TCP_USER_TIMEOUT: Final = 18
-_TCP_NOTSENT_LOWAT: Final = 25 if IS_LINUX else getattr(socket, "TCP_NOTSENT_LOWAT", None)
 # Linux cuts a longer hint down to the disk's read-ahead, which has this default.
 _PREFETCH_BYTES_MAX: Final = 128 * 1024
 # Here a file lease sees every reader. On overlayfs, FUSE or NFS, a reader can use the layer below, or another host.
@@ -237,32 +232,6 @@ def open_in_memory(name: str) -> IO[bytes]:
 
 
 # -- sockets
-
-
-def tune_socket(sock: socket.socket, level: int, option: int, value: int) -> None:
-    """Set an option that the socket also works without."""
-    with suppress(OSError):
-        sock.setsockopt(level, option, value)
-
-
-def set_keepalive(sock: socket.socket, seconds: int) -> None:
-    """Send TCP keep-alive probes after this idle time, and at this interval. The fallback keeps the system's times."""
-    tune_socket(sock, socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    if IS_LINUX:
-        tune_socket(sock, socket.IPPROTO_TCP, _TCP_KEEPIDLE, seconds)
-        tune_socket(sock, socket.IPPROTO_TCP, _TCP_KEEPINTVL, seconds)
-
-
-def set_user_timeout(sock: socket.socket, milliseconds: int) -> None:
-    """Close the connection if sent data is not acknowledged in this time. The fallback keeps the system's time."""
-    if IS_LINUX:
-        tune_socket(sock, socket.IPPROTO_TCP, _TCP_USER_TIMEOUT, milliseconds)
-
-
-def limit_unsent_bytes(sock: socket.socket, size_bytes: int) -> None:
-    """Let the kernel hold about so much data that it has not sent yet. The fallback keeps the system's limit."""
-    if _TCP_NOTSENT_LOWAT is not None:
-        tune_socket(sock, socket.IPPROTO_TCP, _TCP_NOTSENT_LOWAT, size_bytes)
 
 
 def find_port_owners(ports: Set[int], pids: Mapping[str, int]) -> dict[int, str]:

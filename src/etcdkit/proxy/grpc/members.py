@@ -20,7 +20,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, UNAVAILABLE, EtcdError
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.client.core.attempts import READ, WRITE, Attempts, reconnect_seconds
@@ -81,7 +81,7 @@ class _Member:
             sock = session.transport.get_extra_info("socket")
             if sock is not None and sock.family != socket.AF_UNIX:
                 # If data was sent to a member whose machine vanished, the connection is closed after this time.
-                system.set_user_timeout(sock, self._timeout_ms)
+                socket_options.set_user_timeout(sock, self._timeout_ms)
 
 
 class MemberChannels:

@@ -34,7 +34,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options
 from etcdkit.base.host.forks import fork_lock, keep_private, park_if_inherited
 from etcdkit.base.host.timeouts import WAIT_SECONDS_MAX, system_timeout
 from etcdkit.transport.dial.steps import Wait, when_ready
@@ -460,7 +460,7 @@ class BlockingChannel:
             if self._keepalive is not None and not self.address.unix_path:
                 # As in grpc-go. No ping is sent while a large request blocks on a server that does not read.
                 milliseconds = int(min(self._keepalive.timeout_seconds * 1000, 2**31 - 1))
-                system.set_user_timeout(sock, milliseconds)
+                socket_options.set_user_timeout(sock, milliseconds)
         except BaseException:
             sock.close()
             raise

@@ -11,7 +11,7 @@ from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final
 
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options
 from etcdkit.base.host.forks import keep_private
 from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
 from etcdkit.transport.dial.reasons import socket_error_text
@@ -61,7 +61,7 @@ def connect(sock: socket.socket, place: Any) -> Steps:
     if number:
         raise OSError(number, socket_error_text(number))
     if sock.family in (socket.AF_INET, socket.AF_INET6):
-        system.tune_socket(sock, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        socket_options.tune_socket(sock, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
 def succeeded() -> Steps:

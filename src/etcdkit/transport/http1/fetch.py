@@ -24,7 +24,7 @@ from typing import Any, Final, TypeVar, cast
 from urllib.parse import SplitResult, unquote, urlsplit
 
 from etcdkit.base.go.urls import SOCKET_SCHEMES, Url, join_host_port
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.http1.client import IdleConnections, IncomingAnswer
 from etcdkit.transport.http1.client_connection import ClientConnection
@@ -113,7 +113,7 @@ async def connect(
         local_address = tls.local_address if tls else None
         transport, made = await connect_tcp(make, url.hostname, int(url.port), local_address, tcp_seconds=tcp_seconds)
         if (sock := transport.get_extra_info("socket")) is not None:  # None if it is closed already
-            system.set_keepalive(sock, KEEPALIVE_SECONDS)
+            socket_options.set_keepalive(sock, KEEPALIVE_SECONDS)
         return made
 
     if not url.is_secure:

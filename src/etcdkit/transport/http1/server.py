@@ -39,7 +39,7 @@ from uvicorn import Config
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol, RequestResponseCycle
 from uvicorn.server import ServerState
 
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.gil import yield_to_threads
@@ -187,7 +187,7 @@ def _limit_socket_buffer(transport: asyncio.Transport) -> None:
     """Without this, a client must read a megabyte before its progress shows."""
     connection = transport.get_extra_info("socket")
     if connection is not None:
-        system.limit_unsent_bytes(connection, GATHERED_BYTES_MAX)
+        socket_options.limit_unsent_bytes(connection, GATHERED_BYTES_MAX)
 
 
 class GuardedHttp(HttpToolsProtocol):

@@ -40,7 +40,8 @@ fcntl.F_FULLFSYNC = 51
 fcntl.fcntl = fcntl_with_full_sync
 sys.addaudithook(refuse_linux)
 
-# Only for this import: other modules would look for the libraries of macOS.
+# Only for these imports: other modules would look for the libraries of macOS.
 sys.platform = "darwin"
+importlib.import_module("etcdkit.base.host.socket_options")
 importlib.import_module("etcdkit.base.host.system")
 sys.platform = "linux"

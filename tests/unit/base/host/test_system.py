@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options, system
 from etcdkit.storage.wal.files import try_lock
 from etcdkit.transport.http2.choice import BINDING
 
@@ -91,7 +91,8 @@ def test_the_binding_has_the_clock_of_the_deadlines_that_it_gets():
 @pytest.mark.skipif(not system.IS_LINUX, reason="the numbers are those of Linux")
 def test_the_numbers_agree_with_the_names_that_this_python_has():
     known = vars(fcntl) | vars(resource) | vars(socket)
-    ours = {name[1:]: number for name, number in vars(system).items() if name.isupper() and name[1:] in known}
+    constants = vars(system) | vars(socket_options)
+    ours = {name[1:]: number for name, number in constants.items() if name.isupper() and name[1:] in known}
 
     assert ours and ours == {name: known[name] for name in ours}
 

@@ -35,6 +35,7 @@ def test_get_brings_in_only_what_it_needs() -> None:
         "inspect",
         "logging",
         "random",
+        "etcdkit.base.host.system",
         "etcdkit.base.display.passwords",
         "etcdkit.transport.http2.client_interface",
     }

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 from typing import IO, Final
 
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options
 from etcdkit.base.invariant import InvariantError
 from etcdkit.storage.backend.jobs.child_job import ChildJob, Steps
 from etcdkit.storage.backend.jobs.child_process import Child
@@ -37,7 +37,7 @@ class ExportJob(ChildJob):
         super().__init__(host, "export")
         self.stream, self._child_end = socket.socketpair()
         self.stream.setblocking(False)
-        system.tune_socket(self._child_end, socket.SOL_SOCKET, socket.SO_SNDBUF, STREAM_BUFFER_BYTES)
+        socket_options.tune_socket(self._child_end, socket.SOL_SOCKET, socket.SO_SNDBUF, STREAM_BUFFER_BYTES)
         self._on_decided = on_decided
         self.is_native = is_native  # A wish, until `size` is known.
         self._size: int | None = None

@@ -17,7 +17,7 @@ from h2.exceptions import DenialOfServiceError, ProtocolError
 from h2.settings import SettingCodes
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.host import system
+from etcdkit.base.host import socket_options
 from etcdkit.transport.gil import yield_to_threads
 from etcdkit.transport.http2 import limits
 from etcdkit.transport.http2.conduct import NEVER, Conduct, goaway_debug
@@ -109,7 +109,7 @@ class ServerSession:
         self._life = change(self._life, states.LIFE_SERVING)
         self.peer = peer_name(transport)
         if (sock := transport.get_extra_info("socket")) is not None:
-            system.limit_unsent_bytes(sock, limits.SOCKET_UNSENT_BYTES)
+            socket_options.limit_unsent_bytes(sock, limits.SOCKET_UNSENT_BYTES)
         self.accounts = self.endpoint.budget.open_accounts(self.peer)
         self.endpoint.budget.stalls.connections[self] = self.endpoint.connected[self] = None
         self.flush()
