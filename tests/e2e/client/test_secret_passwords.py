@@ -40,6 +40,7 @@ def run(command, listener, **variables):
         ([*ETCDCTL, "watch", "a"], LOGIN),
         ([*ETCDCTL2, "get", "a"], {"API": "2", "USERNAME": "root:s3cret"}),
         (CLIENT, LOGIN),
+        ([*ETCDCTL, "--auth-jwt-token=s3cret", "get", "a"], {}),
     ],
 )
 def test_a_ca_and_a_password_keep_a_client_from_http(tmp_path, listener, command, variables):

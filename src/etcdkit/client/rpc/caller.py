@@ -110,7 +110,7 @@ class Caller:
         `login`: shared with other clients. `patience_seconds`: after so long at the latest, a read or a renewal is also
         sent to another member. `setbacks`: shared with other clients of the same endpoints."""
         self.endpoints = [Endpoint(text) for text in endpoints]
-        self.health = Health(self.endpoints, setbacks, needs_tls=bool(password) and ssl_context is not None)
+        self.health = Health(self.endpoints, setbacks, needs_tls=bool(password or token) and ssl_context is not None)
         dialing = Dialing(
             dial_timeout,
             ssl_context=ssl_context,

@@ -25,7 +25,7 @@ class Health:
     def __init__(
         self, endpoints: Sequence[Endpoint], setbacks: Setbacks | None = None, *, needs_tls: bool = False
     ) -> None:
-        """`needs_tls`: the client has a password and TLS settings, so an endpoint without TLS is not used either."""
+        """`needs_tls`: the client has a password or token, and TLS settings. It then uses no endpoint without TLS."""
         if not endpoints:
             raise EtcdError(errors.NO_ENDPOINTS_TEXT, UNAVAILABLE)
         self.endpoints: list[Endpoint] = []
