@@ -1,4 +1,4 @@
-"""Makes the site's page with the `--help` of each command of etcdctl and etcdutl.
+"""Makes the site's page with the `--help` of each command of etcdctl and etcdutl, and of etcd's proxies.
 
 To read the page without the site:
 
@@ -9,9 +9,11 @@ It needs only the standard library, because the site is built without the packag
 
 from __future__ import annotations
 
+import io
 import re
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import redirect_stdout
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -22,7 +24,7 @@ SOURCES: Final = Path(__file__).resolve().parent.parent / "src"
 INTRODUCTION: Final = """# All commands
 
 This page has the `--help` of each command. The global flags stand once, with their program.
-[etcdctl and etcdutl](cli.md) has the rules that all commands share.
+[etcdctl and etcdutl](cli.md) has the rules that their commands share, and [a table](flags.md) has a member's flags.
 """
 # The last part of each command's help.
 GLOBAL_FLAGS: Final = re.compile(r"^(GLOBAL OPTIONS|Global Flags):\n.*", re.MULTILINE | re.DOTALL)
@@ -35,16 +37,29 @@ def page_text() -> str:
     from etcdkit.cli.etcdutl import help as etcdutl
     from etcdkit.cli.etcdutl.table import ROOT as ETCDUTL
 
-    return "\n".join([INTRODUCTION, *sections([ETCDCTL], etcdctl.usage_text), *sections([ETCDUTL], etcdutl.help_text)])
+    commands = [*sections([ETCDCTL], etcdctl.usage_text), *sections([ETCDUTL], etcdutl.help_text)]
+    return "\n".join([INTRODUCTION, *commands, *proxy_sections()])
 
 
 def sections(path: list[Command], help_of: Callable[[list[Command]], str]) -> Iterator[str]:
     """Yield a section for the last command of `path`, and for each one below it."""
-    text = GLOBAL_FLAGS.sub("", help_of(path)).strip().expandtabs()
     name = " ".join(command.name for command in path)
-    yield f"{'#' * (len(path) + 1)} {name}\n\n```text\n{text}\n```\n"
+    yield section(len(path) + 1, name, GLOBAL_FLAGS.sub("", help_of(path)))
     for child in sorted(path[-1].children, key=lambda child: child.name):
         yield from sections([*path, child], help_of)
+
+
+def proxy_sections() -> Iterator[str]:
+    from etcdkit.cli.etcd.proxy_command import PROXIES, run_proxy
+
+    for name in PROXIES:
+        with redirect_stdout(io.StringIO()) as output:
+            run_proxy(["etcd", name, "start", "--help"])
+        yield section(2, f"etcd {name} start", output.getvalue())
+
+
+def section(level: int, title: str, text: str) -> str:
+    return f"{'#' * level} {title}\n\n```text\n{text.strip().expandtabs()}\n```\n"
 
 
 if __name__ == "__main__":

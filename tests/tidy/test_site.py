@@ -89,5 +89,6 @@ def test_the_page_of_commands_has_their_rules_and_the_global_flags_once():
     text = content_of("tools/help_page.py")
 
     assert "\n#### etcdctl lease keep-alive\n" in text and "\n#### etcdutl snapshot restore\n" in text
+    assert "--resolver-prefix" in text.partition("\n## etcd grpc-proxy start\n")[2]
     assert "ETCD_LOCK_REV" in text and "$ source <(etcdutl completion bash)" in text
     assert text.count("--keepalive-timeout=") == text.count("--timeout duration") == 1
