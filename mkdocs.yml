@@ -54,41 +54,39 @@ not_in_nav: |
   /repository/**
 
 nav:
-  - Get started:
+  - Start:
       - index.md
       - Overview: repository/README.md
       - start/getting-started.md
       - start/tutorial.md
-      - start/limits.md
-      - start/compatibility.md
-      - start/benchmarks.md
-  - Concepts:
       - concepts/how-it-works.md
       - concepts/guarantees.md
-  - Develop:
+      - start/limits.md
+      - start/benchmarks.md
+      - start/compatibility.md
+  - Test and program:
+      - develop/testing.md
       - develop/python.md
       - develop/recipes.md
-      - develop/web.md
       - develop/client-failures.md
+      - develop/web.md
       - develop/from-python-etcd3.md
-      - develop/testing.md
-      - develop/v2-api.md
       - develop/stability.md
       - Examples: repository/examples/README.md
   - Deploy:
       - deploy/production.md
-      - deploy/kubernetes.md
-      - deploy/helm.md
-      - deploy/proxies.md
-      - deploy/two-sites.md
       - deploy/security.md
+      - deploy/helm.md
+      - deploy/kubernetes.md
+      - deploy/two-sites.md
+      - deploy/proxies.md
       - Units, alerts, container: repository/contrib/README.md
   - Operate:
       - operate/cluster.md
-      - operate/maintenance.md
       - operate/upgrading.md
       - operate/backup.md
       - operate/recovery.md
+      - operate/maintenance.md
       - operate/monitoring.md
       - operate/traffic.md
       - operate/troubleshooting.md
@@ -100,6 +98,7 @@ nav:
       - reference/formats.md
       - reference/differences.md
       - Python: reference/python.md
+      - develop/v2-api.md
       - Changelog: repository/CHANGELOG.md
   - Internals:
       - internals/architecture.md
