@@ -2,7 +2,6 @@
 
     app = build_ops_app(source, log, guard=build_web_guard(config))
 
-`ops_routes` returns only the endpoints, for an application with other routes (the v2 API, the JSON gateway).
 `build_metrics_app` is the application of `--listen-metrics-urls`: metrics and health, nothing else.
 """
 
@@ -10,13 +9,13 @@ from __future__ import annotations
 
 import gzip
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
-from starlette.applications import Starlette
+from starlette.middleware.errors import ServerErrorMiddleware
 from starlette.requests import Request
 from starlette.responses import Response
-from starlette.routing import BaseRoute, Route
-from starlette.types import ASGIApp, Scope
+from starlette.routing import BaseRoute, Match, Router
+from starlette.types import ASGIApp, Receive, Scope, Send
 
 from etcdkit.api.ops.debug_vars import debug_vars_body
 from etcdkit.api.ops.health import HealthEndpoint
@@ -30,6 +29,8 @@ from etcdkit.server.metrics.text_format import CONTENT_TYPE
 # Every method reaches the endpoint, because the endpoint refuses with Go's text.
 ANY_METHOD = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT"]
 
+Endpoint = Callable[[Request], Awaitable[Response]]
+
 
 def build_ops_app(
     source: OpsSource,
@@ -40,45 +41,50 @@ def build_ops_app(
     on_ignored_name: Callable[[Scope], None] = lambda scope: None,
     more_routes: Sequence[BaseRoute] = (),
 ) -> HttpMiddleware:
-    routes = [*ops_routes(source, log), *more_routes]
+    plain = _PlainEndpoints(source)
+    endpoints = {"/version": plain.version, "/debug/vars": plain.debug_vars, **_health_endpoints(source, log)}
+    routes = [_FixedPaths(endpoints), *more_routes]
     return HttpMiddleware(application(routes), guard=guard, names_count=names_count, on_ignored_name=on_ignored_name)
 
 
 def build_metrics_app(source: HealthSource, log: logging.Logger) -> ASGIApp:
-    return application(health_routes(source, log))
+    return application([_FixedPaths(_health_endpoints(source, log))])
 
 
-def ops_routes(source: OpsSource, log: logging.Logger) -> list[BaseRoute]:
-    endpoints = _PlainEndpoints(source)
-    return [
-        Route("/version", endpoints.version, methods=ANY_METHOD),
-        Route("/debug/vars", endpoints.debug_vars, methods=ANY_METHOD),
-        *health_routes(source, log),
-    ]
-
-
-def health_routes(source: HealthSource, log: logging.Logger) -> list[BaseRoute]:
-    routes: list[BaseRoute] = [
-        Route("/metrics", _MetricsEndpoint(source).handle, methods=ANY_METHOD),
-        Route("/health", HealthEndpoint(source, log).handle, methods=ANY_METHOD),
-    ]
+def _health_endpoints(source: HealthSource, log: logging.Logger) -> dict[str, Endpoint]:
+    endpoints: dict[str, Endpoint] = {
+        "/metrics": _MetricsEndpoint(source).handle,
+        "/health": HealthEndpoint(source, log).handle,
+    }
     for kind, checks in (("livez", LIVEZ_CHECKS), ("readyz", READYZ_CHECKS)):
-        whole = ProbeEndpoint(source, log, kind=kind, checks=checks)
-        routes.append(Route(f"/{kind}", whole.handle, methods=ANY_METHOD))
+        endpoints[f"/{kind}"] = ProbeEndpoint(source, log, kind=kind, checks=checks).handle
         for check in checks:
-            single = ProbeEndpoint(source, log, kind=kind, checks=(check,))
-            routes.append(Route(f"/{kind}/{check}", single.handle, methods=ANY_METHOD))
-    return routes
+            endpoints[f"/{kind}/{check}"] = ProbeEndpoint(source, log, kind=kind, checks=(check,)).handle
+    return endpoints
 
 
-def application(routes: Sequence[BaseRoute]) -> Starlette:
-    app = Starlette(routes=routes, exception_handlers={404: _not_found})
-    app.router.redirect_slashes = False
-    return app
+def application(routes: Sequence[BaseRoute]) -> ASGIApp:
+    """Return a router without Starlette's exception handlers: endpoints return their errors as responses."""
+    return ServerErrorMiddleware(Router(routes, redirect_slashes=False, default=_not_found))
 
 
-async def _not_found(request: Request, error: Exception) -> Response:
-    return not_found()
+async def _not_found(scope: Scope, receive: Receive, send: Send) -> None:
+    await not_found()(scope, receive, send)
+
+
+class _FixedPaths(BaseRoute):
+    """Endpoints by their paths. With a `Route` for each, a request for a later route would try all their patterns."""
+
+    def __init__(self, endpoints: dict[str, Endpoint]) -> None:
+        self._endpoints = endpoints
+
+    def matches(self, scope: Scope) -> tuple[Match, Scope]:
+        is_ours = scope["type"] == "http" and scope["path"] in self._endpoints
+        return (Match.FULL if is_ours else Match.NONE), {}
+
+    async def handle(self, scope: Scope, receive: Receive, send: Send) -> None:
+        response = await self._endpoints[scope["path"]](Request(scope, receive))
+        await response(scope, receive, send)
 
 
 class _PlainEndpoints:

@@ -15,6 +15,7 @@ import logging
 from starlette.requests import Request
 from starlette.responses import Response
 
+from etcdkit.api.ops.query import parse_query
 from etcdkit.api.ops.responses import METHOD_NOT_ALLOWED_TEXT, error_response
 from etcdkit.api.ops.source import STARTING_TEXT, HealthSource
 from etcdkit.base.errors import EtcdError
@@ -33,10 +34,9 @@ class HealthEndpoint:
         if request.method != "GET":
             log_warn(self._log, "/health error", status_code=405)
             return error_response(METHOD_NOT_ALLOWED_TEXT, 405, {"Allow": "GET"})
-        excluded = {name for name in request.query_params.getlist("exclude") if name}
-        is_serializable = request.query_params.get("serializable") == "true"
-        reason = await self._find_fault(excluded, is_serializable=is_serializable)
-        body = json.dumps({"health": "false" if reason else "true", "reason": reason}, separators=(",", ":"))
+        query = parse_query(request.scope["query_string"])
+        reason = await self._find_fault(query.excluded, is_serializable=query.is_serializable)
+        body = f'{{"health":"{"false" if reason else "true"}","reason":{json.dumps(reason)}}}'
         if reason:
             self._source.health.failures += 1
             log_warn(self._log, "/health error", output=body, status_code=503)
@@ -45,7 +45,7 @@ class HealthEndpoint:
         log_debug(self._log, "/health OK", status_code=200)
         return Response(body, headers={"Content-Type": "text/plain; charset=utf-8"})
 
-    async def _find_fault(self, excluded: set[str], *, is_serializable: bool) -> str:
+    async def _find_fault(self, excluded: frozenset[str], *, is_serializable: bool) -> str:
         """Return what is wrong, or an empty text."""
         for alarm in self._source.alarms():
             if alarm.name in excluded:

@@ -13,11 +13,10 @@ from collections.abc import Callable
 from typing import Final
 from urllib.parse import quote
 
-from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from etcdkit.api.ops.responses import error_response
-from etcdkit.api.ops.web_guard import WebGuard
+from etcdkit.api.ops.web_guard import WebGuard, read_guarded_headers
 
 # The paths of the JSON gateway. The prefix before 3.4 is rewritten to the new one, as in etcd.
 PREFIX: Final = "/v3/"
@@ -56,7 +55,7 @@ class HttpMiddleware:
         self._on_ignored_name = on_ignored_name
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        headers = Headers(scope=scope)
+        headers = read_guarded_headers(scope)
         if refusal := self.guard.find_refusal(scope, headers):
             await refusal(scope, receive, send)
             return

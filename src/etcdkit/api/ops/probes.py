@@ -18,6 +18,7 @@ from typing import Final
 from starlette.requests import Request
 from starlette.responses import Response
 
+from etcdkit.api.ops.query import parse_query
 from etcdkit.api.ops.responses import error_response, only_get, text_response
 from etcdkit.api.ops.source import STARTING_TEXT, HealthSource
 from etcdkit.base.errors import EtcdError
@@ -42,30 +43,29 @@ class ProbeEndpoint:
         self._checks = checks
 
     async def handle(self, request: Request) -> Response:
+        path, query = request.scope["path"], parse_query(request.scope["query_string"])
         refusal = only_get(request)
         if refusal is not None:
-            log_warn(self._log, "Health request error", path=request.url.path, status_code=405)
+            log_warn(self._log, "Health request error", path=path, status_code=405)
             return refusal
         failed = False
         report = ""
-        for name in self._wanted(request):
+        for name in self._wanted(path, query.excluded):
             fault = await self._find_fault(name)
             self._source.health.record(kind=self._kind, name=name, passed=not fault)
             report += f"[-]{name} failed: {fault}\n" if fault else f"[+]{name} ok\n"
             failed = failed or bool(fault)
-        path = request.url.path
         if failed:
             log_error(self._log, "Health check error", path=path, reason=report, status_code=503)
             return error_response(report, 503)
         log_debug(self._log, "Health check OK", path=path, reason=report, status_code=200)
-        body = (report if "verbose" in request.query_params else "") + "ok\n"
+        body = (report if query.is_verbose else "") + "ok\n"
         return text_response(body)
 
-    def _wanted(self, request: Request) -> list[str]:
+    def _wanted(self, path: str, excluded: frozenset[str]) -> list[str]:
         # A path with a check's name runs this check, even if it is excluded.
-        if request.url.path.count("/") > 1:
+        if path.count("/") > 1:
             return list(self._checks)
-        excluded = {name for name in request.query_params.getlist("exclude") if name}
         unknown = sorted(excluded.difference(self._checks))
         if unknown:
             missing = ",".join(map(json.dumps, unknown))

@@ -14,10 +14,9 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
-from starlette.datastructures import Headers
 from starlette.responses import Response
 from starlette.types import ASGIApp, Receive, Scope, Send
 
@@ -55,7 +54,7 @@ class WebGuard:
         self._own_names = frozenset(name.lower() for name in (*own_names, *self._whitelist)) - {ANY}
         self._has_loopback_port = has_loopback_port
 
-    def find_refusal(self, scope: Scope, headers: Headers) -> Response | None:
+    def find_refusal(self, scope: Scope, headers: Mapping[str, str]) -> Response | None:
         """Return the response to a request or WebSocket that is not served."""
         host, origin = headers.get("host", ""), headers.get("origin", "")
         is_secure = scope.get("scheme") in ("https", "wss")
@@ -99,6 +98,12 @@ class WebGuard:
         ]
 
 
+def read_guarded_headers(scope: Scope) -> dict[str, str]:
+    """Return the first Host and Origin. `Headers.get` would raise and catch an exception for an absent one."""
+    headers = reversed(scope["headers"])
+    return {name.decode(): value.decode("latin-1") for name, value in headers if name in (b"host", b"origin")}
+
+
 def _normalize(origin: str) -> str:
     return _DEFAULT_PORT.sub(r"\1\2", origin.lower())
 
@@ -110,5 +115,5 @@ class NoWebPages:
         self.inner = inner
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        app = error_response(NO_PAGES_TEXT, 403) if "origin" in Headers(scope=scope) else self.inner
+        app = error_response(NO_PAGES_TEXT, 403) if "origin" in read_guarded_headers(scope) else self.inner
         await app(scope, receive, send)

@@ -11,7 +11,7 @@ GATHERED_BYTES_MAX: Final = 64 * 1024
 # In an ASGI message: its body is a part of one HTTP chunk or WebSocket frame, of which so many bytes follow.
 CHUNK_REST_KEY: Final = "etcdkit.chunk_rest"
 
-FIELD_NAME: Final = re.compile(rb"^[\w-]+:", re.MULTILINE)
+FIELD_NAME: Final = re.compile(rb"(\n[\w-]+:)")
 
 
 class Gathered:
@@ -31,7 +31,9 @@ class Gathered:
             self._loop.call_soon(self.flush)
         if self.is_head_next:
             self.is_head_next = False
-            piece = FIELD_NAME.sub(lambda name: name[0].title(), piece)
+            parts = FIELD_NAME.split(piece)
+            parts[1::2] = map(bytes.title, parts[1::2])
+            piece = b"".join(parts)
         self._pieces.append(piece)
         self._bytes += len(piece)
         if self._bytes >= GATHERED_BYTES_MAX:
