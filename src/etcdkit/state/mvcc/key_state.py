@@ -6,7 +6,7 @@ from etcdkit.state.mvcc.key_history import main_of
 from etcdkit.state.mvcc.key_value import describe, encode_key_value
 
 
-class KeyState:
+class KvState:
     """One key at one revision."""
 
     __slots__ = ("key", "created", "modified", "version", "lease_id")
@@ -23,7 +23,7 @@ class KeyState:
         return encode_key_value(self.key, self.created, self.modified, self.version, b"", self.lease_id)
 
 
-def parse_state(record: bytes, stored: bytes, drops_lease: bool) -> KeyState:
+def parse_state(record: bytes, stored: bytes, drops_lease: bool) -> KvState:
     """Return the state of the put that the bucket `key` has under `record`."""
     key, created, version, lease_id = describe(stored)
-    return KeyState(key, created, main_of(record), version, 0 if drops_lease else lease_id)
+    return KvState(key, created, main_of(record), version, 0 if drops_lease else lease_id)

@@ -17,7 +17,7 @@ from typing import Any, Final
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.answer import Steps
-from etcdkit.state.mvcc.key_state import KeyState
+from etcdkit.state.mvcc.key_state import KvState
 from etcdkit.state.mvcc.ranking import Ranking
 from etcdkit.state.mvcc.tags import RANGE_COUNT, RANGE_MORE
 
@@ -75,7 +75,7 @@ class RangeQuery:
     def has_more(self) -> bool:
         return 0 < self.limit < self._matches
 
-    def filter(self, states: list[KeyState]) -> list[KeyState]:
+    def filter(self, states: list[KvState]) -> list[KvState]:
         """Take the states of the next keys, if it `needs_states`. Return those that must be given to `add`."""
         if not self._is_filtered:
             return states
@@ -83,7 +83,7 @@ class RangeQuery:
         self.seen += len(states) - len(passed)
         return passed
 
-    def rank(self, states: list[KeyState]) -> list[int]:
+    def rank(self, states: list[KvState]) -> list[int]:
         """Return the numbers by which these keys are sorted, if there are any."""
         if self._target == _MOD:
             return [state.modified for state in states]
@@ -121,7 +121,7 @@ class RangeQuery:
         """Return the selection of a query that `is_sorted`, its last item first."""
         return self._backwards if self._ranking is None else (yield from self._ranking.take_steps(slice_kvs))
 
-    def _passes(self, state: KeyState) -> bool:
+    def _passes(self, state: KvState) -> bool:
         return not (
             (self._modified_max != 0 and state.modified > self._modified_max)
             or state.modified < self._modified_min

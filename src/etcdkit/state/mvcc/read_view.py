@@ -25,7 +25,7 @@ from etcdkit.state.mvcc import key_history
 from etcdkit.state.mvcc.answer import JOINED_BYTES, SLICE_BYTES, Content, Steps, pack, run_steps, size_of
 from etcdkit.state.mvcc.index import shard_of
 from etcdkit.state.mvcc.key_history import History
-from etcdkit.state.mvcc.key_state import KeyState, parse_state
+from etcdkit.state.mvcc.key_state import KvState, parse_state
 from etcdkit.state.mvcc.key_value import add_kvs, kvs_prefix, value_of
 from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.state.mvcc.range_query import RangeQuery, encode_tail, has_filters
@@ -125,7 +125,7 @@ class ReadView:
     ) -> Steps[list[bytes]]:
         """Give keys to the query; return what it selects: records, or for keys_only the finished KeyValues."""
         index = self.keyspace.index
-        states: list[KeyState] = []
+        states: list[KvState] = []
         if query.needs_states:
             states = query.filter((yield from self._states_steps(keys, revision, drops_lease or not query.keys_only)))
             keys = [state.key for state in states]
@@ -141,7 +141,7 @@ class ReadView:
         return items
 
     def _rank_values_steps(
-        self, query: RangeQuery, records: list[bytes], states: list[KeyState], revision: int
+        self, query: RangeQuery, records: list[bytes], states: list[KvState], revision: int
     ) -> Steps[None]:
         at = 0
         for stored in self._read_slices(records, revision):
@@ -256,7 +256,7 @@ class ReadView:
         """Return the KeyValues of those `keys` that exist at `revision`, without their values."""
         return (yield from _encode_steps((yield from self._states_steps(keys, revision, drops_lease))))
 
-    def _states_steps(self, keys: list[bytes], revision: int, drops_lease: bool) -> Steps[list[KeyState]]:
+    def _states_steps(self, keys: list[bytes], revision: int, drops_lease: bool) -> Steps[list[KvState]]:
         """Return the states of those `keys` that exist at `revision`."""
         self.keyspace.check_not_compacted(revision)
         states, gaps = self._find_states(keys, revision, drops_lease)
@@ -272,12 +272,12 @@ class ReadView:
                 yield
         return states
 
-    def _find_states(self, keys: list[bytes], revision: int, drops_lease: bool) -> tuple[list[KeyState], list[int]]:
+    def _find_states(self, keys: list[bytes], revision: int, drops_lease: bool) -> tuple[list[KvState], list[int]]:
         """Also return where a state has only its key, because it has changed since: memory has only the newest one."""
         index = self.keyspace.index
         # In a loop of their own, the cache misses of the look-ups overlap.
         histories = [shard_of(index.histories, key).get(key) for key in keys]
-        states: list[KeyState] = []
+        states: list[KvState] = []
         gaps: list[int] = []
         for at, key in enumerate(keys):
             state = self._find_newest(key, histories[at], drops_lease)
@@ -285,15 +285,15 @@ class ReadView:
                 states.append(state)
             elif index.get(key, revision) is not None:
                 gaps.append(len(states))
-                states.append(KeyState(key, 0, 0, 0, 0))
+                states.append(KvState(key, 0, 0, 0, 0))
         return states, gaps
 
-    def _find_newest(self, key: bytes, history: History | None, drops_lease: bool) -> KeyState | None:
+    def _find_newest(self, key: bytes, history: History | None, drops_lease: bool) -> KvState | None:
         if history is None or key_history.is_deleted(history):
             return None
         created, modified, version = key_history.describe_newest(history)
         lease_id = 0 if drops_lease else shard_of(self.keyspace.lease_of, key).get(key, 0)
-        return KeyState(key, created, modified, version, lease_id)
+        return KvState(key, created, modified, version, lease_id)
 
     # -- slices
 
@@ -314,7 +314,7 @@ def end_of(range_end: bytes) -> bytes | None:
     return None if range_end == b"\0" else range_end
 
 
-def _encode_steps(states: list[KeyState]) -> Steps[list[bytes]]:
+def _encode_steps(states: list[KvState]) -> Steps[list[bytes]]:
     """Return KeyValues without values. Keys can be as large as values, so that may take several slices."""
     kvs: list[bytes] = []
     size = 0

@@ -9,7 +9,7 @@ import pytest
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.answer import run_steps
-from etcdkit.state.mvcc.key_state import KeyState
+from etcdkit.state.mvcc.key_state import KvState
 from etcdkit.state.mvcc.range_query import RangeQuery
 
 FOUND = [
@@ -46,7 +46,7 @@ def test_selection(expected: bytes, more: bool, fields: dict[str, Any], slice_kv
     selected = []
     for at in range(0, len(FOUND), slice_kvs):
         part = FOUND[at : at + slice_kvs]
-        states = query.filter([KeyState(kv.key, kv.create_revision, kv.mod_revision, kv.version, 0) for kv in part])
+        states = query.filter([KvState(kv.key, kv.create_revision, kv.mod_revision, kv.version, 0) for kv in part])
         ranks = [kv.value for kv in part] if query.needs_values else query.rank(states)
         selected += query.add([state.key for state in states], ranks)
     selected += reversed(run_steps(query.sorted_steps(slice_kvs)))
