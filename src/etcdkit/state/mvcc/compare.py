@@ -13,6 +13,7 @@ from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.rpc_pb2 import Compare
 from etcdkit.state.mvcc.answer import Steps
 from etcdkit.state.mvcc.key_history import main_of
+from etcdkit.state.mvcc.key_state import KvState
 from etcdkit.state.mvcc.read_view import ReadView
 
 _EQUAL: Final = Compare.EQUAL
@@ -24,18 +25,21 @@ _VERSION: Final = Compare.VERSION
 _CREATE: Final = Compare.CREATE
 _MOD: Final = Compare.MOD
 _VALUE: Final = Compare.VALUE
+_LEASE: Final = Compare.LEASE
 # The field of a target has the same name in Compare and in KeyValue. Values that are set for another one are ignored.
 _FIELDS: Final[dict[int, str]] = {
     _VERSION: "version",
     _CREATE: "create_revision",
     _MOD: "mod_revision",
     _VALUE: "value",
-    Compare.LEASE: "lease",
+    _LEASE: "lease",
 }
 
 
 def holds_steps(view: ReadView, compare: Compare) -> Steps[bool]:
     """Return whether `compare` holds for all keys of its range."""
+    if compare.target in (_VERSION, _CREATE, _MOD, _LEASE):
+        return (yield from _numbers_hold_steps(view, compare))
     is_empty = True
     for records in view.walk(compare.key, compare.range_end, view.revision, view.slice_kvs):
         for record in records:
@@ -48,6 +52,30 @@ def holds_steps(view: ReadView, compare: Compare) -> Steps[bool]:
         if view.is_slice_full():
             yield
     return not is_empty or holds_for(view, compare, None)
+
+
+def _numbers_hold_steps(view: ReadView, compare: Compare) -> Steps[bool]:
+    """Compare what the index knows, so that no value is read."""
+    target: int = compare.target
+    result: int = compare.result
+    wanted = getattr(compare, _FIELDS[target])
+    is_empty = True
+    for keys in view.walk_keys(compare.key, compare.range_end, view.revision, view.slice_kvs):
+        states = yield from view.states_steps(keys, view.revision, target != _LEASE)
+        if not all(_satisfies(result, _number_of(state, target), wanted) for state in states):
+            return False
+        is_empty = is_empty and not states
+        if view.is_slice_full():
+            yield
+    return not is_empty or holds_for(view, compare, None)
+
+
+def _number_of(state: KvState, target: int) -> int:
+    if target == _VERSION:
+        return state.version
+    if target == _CREATE:
+        return state.created
+    return state.modified if target == _MOD else state.lease_id
 
 
 def holds_for(view: ReadView, compare: Compare, record: bytes | None) -> bool:

@@ -127,7 +127,7 @@ class ReadView:
         index = self.keyspace.index
         states: list[KvState] = []
         if query.needs_states:
-            states = query.filter((yield from self._states_steps(keys, revision, drops_lease or not query.keys_only)))
+            states = query.filter((yield from self.states_steps(keys, revision, drops_lease or not query.keys_only)))
             keys = [state.key for state in states]
         if query.needs_values:
             yield from self._rank_values_steps(query, index.find_records(keys, revision), states, revision)
@@ -254,9 +254,9 @@ class ReadView:
 
     def keys_only_steps(self, keys: list[bytes], revision: int, drops_lease: bool) -> Steps[list[bytes]]:
         """Return the KeyValues of those `keys` that exist at `revision`, without their values."""
-        return (yield from _encode_steps((yield from self._states_steps(keys, revision, drops_lease))))
+        return (yield from _encode_steps((yield from self.states_steps(keys, revision, drops_lease))))
 
-    def _states_steps(self, keys: list[bytes], revision: int, drops_lease: bool) -> Steps[list[KvState]]:
+    def states_steps(self, keys: list[bytes], revision: int, drops_lease: bool) -> Steps[list[KvState]]:
         """Return the states of those `keys` that exist at `revision`."""
         self.keyspace.check_not_compacted(revision)
         states, gaps = self._find_states(keys, revision, drops_lease)
