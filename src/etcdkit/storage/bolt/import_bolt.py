@@ -33,8 +33,9 @@ from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import is_revision
 
-# LMDB keeps the changed pages of a transaction in memory, so commit after this many bytes.
-COMMIT_BYTES = 32 * 1024 * 1024
+# LMDB keeps the changed pages of a transaction in memory, so commit after this many bytes. So few fit into the memory
+# that the last transaction has freed: to get new memory from the system costs more than the commits.
+COMMIT_BYTES = 8 * 1024 * 1024
 # LMDB needs about twice the room of bbolt if values are a little over half a page; this leaves a margin.
 LMDB_FACTOR_MAX = 4
 
