@@ -9,14 +9,16 @@ from contextlib import suppress
 from importlib import import_module
 
 import etcdkit
+from etcdkit.embed.libraries import SERVER_LIBRARIES
 
 
 def main() -> None:
     sys.dont_write_bytecode = False
-    for module in pkgutil.walk_packages(etcdkit.__path__, "etcdkit."):
-        if not module.name.endswith("__main__"):
+    own = [module.name for module in pkgutil.walk_packages(etcdkit.__path__, "etcdkit.")]
+    for name in [*own, *SERVER_LIBRARIES]:  # some libraries are imported only within functions
+        if not name.endswith("__main__"):
             with suppress(ImportError):  # it needs an extra that is not installed
-                import_module(module.name)
+                import_module(name)
 
 
 if __name__ == "__main__":
