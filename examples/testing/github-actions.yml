@@ -6,6 +6,6 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: astral-sh/setup-uv@v7
-      - run: uv tool install "etcdkit[server] @ git+https://example.org/etcdkit.git"
+      - run: uv tool install --compile-bytecode "etcdkit[server] @ git+https://example.org/etcdkit.git"
       - run: uv tool dir --bin >> "$GITHUB_PATH"
       - run: uv run pytest
