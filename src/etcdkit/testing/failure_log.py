@@ -1,4 +1,7 @@
-"""Adds to the report of a failed test what its members have logged during that test."""
+"""Adds to the report of a failed test what its members have logged during that test.
+
+pytest's `--show-capture=no` hides it.
+"""
 
 from __future__ import annotations
 

@@ -8,7 +8,8 @@ While authentication is off, every request is allowed. Users and roles of the v3
 cluster with v3 authentication is not open by default, `is_closed` may refuse all requests for keys, users and roles.
 
 Only `log_in` waits. The checks read users and roles as they are at that moment, so a request repeats them after each
-wait (see `server.requests.recheck`).
+wait (see `server.requests.recheck`). One that arrived before authentication was enabled has not logged in. It gets 401
+even with the right password, and its client must send it again.
 
 Upstream: etcdserver/api/v2http/client_auth.go.
 """

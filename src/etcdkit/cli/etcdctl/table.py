@@ -161,7 +161,10 @@ contains a secret: whoever knows it may do what the user may do.
 
 Unlike a member's own dashboard, it finds a split brain among its endpoints: each refresh commits one
 request at each. If they stop answering, it goes on with another voter. With --cert, the views of a
-restricted user need the package cryptography."""
+restricted user need the package cryptography.
+
+Upstream does not end a watch whose user has lost the permission. So this command checks that itself,
+and the view Live may show changes for one more second."""
 
 USAGE_DETAILS: Final = r"""etcd has no API for sizes, so this reads every value, and needs permission for the whole
 prefix. It reads pages of up to 128 keys at one revision, and fails if that revision is compacted.
@@ -193,7 +196,10 @@ drops it. `etcdutl migrate` changes storageVersion for upstream, but does not do
 
 A member does not start below the cluster's version: start it with --behave-as=auto, and downgrade.
 Above 3.7, downgrade with upstream first. From 3.6 on, remove --enable-v2 and
---v2-deprecation=not-yet. If the version rose just after a restart with auto, start the member again."""
+--v2-deprecation=not-yet. If the version rose just after a restart with auto, start the member again.
+
+/version shows the versions of a member and its cluster. `etcd --version` reads no data, so with auto it
+always prints 3.5. For an upstream member, replace the program instead of setting --behave-as."""
 
 CONTEXT_DETAILS: Final = """Every command takes --context=NAME, or ETCDCTL_CONTEXT. Its settings then come from the
 table [NAME] in $XDG_CONFIG_HOME/etcdkit/contexts.toml (default: ~/.config). The keys are the global flags:

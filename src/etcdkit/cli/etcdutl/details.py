@@ -28,6 +28,9 @@ Restore all members from one source, with one release: the cluster ID depends on
 members, the token and the bump. With --bump-revision of a billion or more, a restore from a backup
 directory, or from a file in it, must land half a billion above its highest revision.
 
+Start the members only after all restores have succeeded. One without data can start empty, and
+without authentication.
+
 With only --data-dir, the members come from --initial-cluster of the first start:
   several members     It waits until all run with the same data, list and token. kubeadm gives each
                       host another list: make them equal, or restore one host and add the others.

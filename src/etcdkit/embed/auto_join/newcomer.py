@@ -27,6 +27,9 @@ The same code runs in `etcd` (start.py) and in the simulator. Promotion follows 
 Upstream derives all initial ids from flags. An empty member then cannot tell whether it starts late, or has lost votes
 and acknowledged writes, and a cluster that is founded again could mix its log with an old disk's. Tickets prevent both.
 The price: founding needs all listed members, and waits for any that fails midway.
+
+Newer upstream members may raise the cluster's version while a member is replaced. It then joins only with --behave-as
+set to `auto` or to their version.
 """
 
 from __future__ import annotations

@@ -8,7 +8,8 @@ timeout, each election is abandoned before it can end. So, while a member has no
     term in which it has voted. Without pre-vote, each request of a candidate that it refuses restarts its timeout. With
     a slow clock it would then never campaign, although it may be the only member that can win.
 
-Raft's safety does not depend on the speed of this clock.
+Raft's safety does not depend on the speed of this clock. Upstream's does not slow down, so its members may elect no
+leader on such disks.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Ends stalled streams, but only if other calls wait for the memory that they hold. The largest go first.
 
 Time is counted in checks, so a pause of the member itself makes no client look stalled.
+
+A stream counts as stalled only after it has held memory for some seconds. So hundreds of clients that hang can delay
+the calls of new connections by minutes, if those calls are as large as theirs.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 // Bytes as text, and numbers as people read them.
 //
 // The API sends keys and values as base64. What cannot be seen in a key is shown with escapes, which can be typed,
-// too: \x00.
+// too: \x00. Letters of different scripts that look alike are not marked.
 
 // Without `ignoreBOM`, the decoder drops a byte order mark.
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
