@@ -21,7 +21,8 @@ Rules
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Final, TypeVar
 
 from starlette.types import Receive, Scope, Send
@@ -48,6 +49,7 @@ from etcdkit.base.errors import (
     UNKNOWN,
     EtcdError,
 )
+from etcdkit.base.loop.abandon import PATIENCE_SECONDS, run_unless_left
 from etcdkit.base.loop.tasks import run_in_turns, wait_for_turn
 from etcdkit.pb.rpc_table import RPC_BY_NAME, RPC_BY_PATH
 from etcdkit.state.mvcc.answer import size_of
@@ -136,9 +138,9 @@ class JsonGateway:
             with await self._open(exchange, rpc, origin, lines) as stream:
                 await stream.send(message)
                 stream.end()
-                await _race(self._forward(exchange, rpc, stream, lines, timeout), exchange.wait_gone())
+                await _race(self._forward(exchange, rpc, stream, lines, timeout), exchange.wait_gone)
             return
-        await _race(self._call_unary(exchange, rpc, origin, timeout, message), exchange.wait_gone())
+        await _race(self._call_unary(exchange, rpc, origin, timeout, message), exchange.wait_gone)
 
     async def _call_unary(
         self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin, timeout: float | None, message: bytes
@@ -179,8 +181,8 @@ class JsonGateway:
         with await self._open(exchange, rpc, origin, lines) as stream:
             if first is not None:
                 await self._send(stream, first)
-            feeding = self._feed(exchange, stream, reader)
-            await _race(self._forward(exchange, rpc, stream, lines, timeout), feeding)
+            feeding = partial(self._feed, exchange, stream, reader)
+            await _race(self._forward(exchange, rpc, stream, lines, timeout), feeding, after=0)
 
     async def _feed(self, exchange: Exchange, stream: LocalStream, reader: RequestReader) -> None:
         """Pass the requests on as they arrive; return when the client has disconnected."""
@@ -262,28 +264,10 @@ def _too_late() -> EtcdError:
     return EtcdError("context deadline exceeded", DEADLINE_EXCEEDED)
 
 
-async def _race(work: Awaitable[None], gone: Awaitable[None]) -> None:
+async def _race(work: Awaitable[None], gone: Callable[[], Awaitable[None]], after: float = PATIENCE_SECONDS) -> None:
     """Wait for `work`, and raise its error; raise Gone if `gone` finishes first."""
-    errors: list[Exception] = []
-    working = asyncio.create_task(_settle(work, errors))
-    waiting = asyncio.create_task(_settle(gone, []))
-    try:
-        await asyncio.wait({working, waiting}, return_when=asyncio.FIRST_COMPLETED)
-    finally:  # a cancelled TaskGroup of Python 3.11 would leave a reference cycle with the response
-        working.cancel()
-        waiting.cancel()
-        await asyncio.wait({working, waiting})
-    if working.cancelled():
+    if not await run_unless_left(work, gone, after_seconds=after):
         raise Gone
-    if errors:
-        raise errors.pop()  # in a variable or a task, the error would form a reference cycle with the request
-
-
-async def _settle(work: Awaitable[None], errors: list[Exception]) -> None:
-    try:
-        await work
-    except Exception as error:
-        errors.append(error)
 
 
 async def _respond(exchange: Exchange, status: int, headers: list[tuple[bytes, bytes]], body: bytes) -> None:

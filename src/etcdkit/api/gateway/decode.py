@@ -21,7 +21,6 @@ from etcdkit.api.gateway.schema import (
     BYTES,
     ENUM,
     INT64,
-    MESSAGE,
     TEXT,
     UINT32,
     UINT64,
@@ -31,8 +30,6 @@ from etcdkit.api.gateway.schema import (
 from etcdkit.base.varint import encode_varint
 from etcdkit.state.mvcc.answer import Steps
 
-_VARINT: Final = 0
-_LENGTH_DELIMITED: Final = 2
 _OCTET: Final = -1
 _RANGES: Final = {
     _OCTET: (0, 255, "uint8"),
@@ -41,7 +38,6 @@ _RANGES: Final = {
     UINT32: (0, (1 << 32) - 1, "uint32"),
     ENUM: (-(1 << 31), (1 << 31) - 1, "protoreflect.EnumNumber"),
 }
-_BASE64 = re.compile(r"[A-Za-z0-9+/]*+={0,2}")
 _ALPHABET_RUN = re.compile(rb"[A-Za-z0-9+/\r\n]*")
 _NO_LINE_BREAK = re.compile(rb"[^\r\n]")
 # Items of a list between two yields.
@@ -73,9 +69,7 @@ def _message(schema: MessageSchema, value: Any, options: DecodeOptions) -> Steps
         raise _cannot(value, "map[string]json.RawMessage")
     parts: dict[str, bytes] = {}  # by oneof, or by field: of a oneof only the last one counts
     for field in schema.fields:
-        given = value.get(field.name)
-        if field.name not in value:
-            given = value.get(field.json_name)
+        given = value.get(field.name if field.name in value else field.json_name)
         if given is None:
             continue
         if field.is_repeated:
@@ -87,9 +81,8 @@ def _message(schema: MessageSchema, value: Any, options: DecodeOptions) -> Steps
             encoded = yield from _octets(given)
         else:
             encoded = _scalar(field, given, options.is_v2)
-        # Proto3 does not write default values.
-        is_default = encoded == (b"" if field.kind in (TEXT, BYTES) else b"\0") and field.kind != MESSAGE
-        parts[field.oneof or field.name] = b"" if is_default and not field.oneof else _tagged(field, encoded)
+        if encoded != field.unwritten:
+            parts[field.oneof or field.name] = _tagged(field, encoded)
     return b"".join(parts.values())
 
 
@@ -115,9 +108,7 @@ def _octets(items: list[Any]) -> Steps[bytes]:
 
 
 def _tagged(field: MessageField, encoded: bytes) -> bytes:
-    if field.kind in (TEXT, BYTES, MESSAGE):
-        return encode_varint(field.number << 3 | _LENGTH_DELIMITED) + encode_varint(len(encoded)) + encoded
-    return encode_varint(field.number << 3 | _VARINT) + encoded
+    return field.tag + (encode_varint(len(encoded)) if field.has_length else b"") + encoded
 
 
 def _scalar(field: MessageField, value: Any, is_v2: bool) -> bytes:
@@ -188,9 +179,13 @@ def _cannot(value: object, go_type: str) -> JsonError:
 def decode_base64(text: str) -> bytes:
     """Decode standard base64 with padding; line breaks are ignored. Raise JsonError."""
     plain = text.replace("\n", "").replace("\r", "")
-    if len(plain) % 4 or not _BASE64.fullmatch(plain):
-        raise JsonError(f"illegal base64 data at input byte {_first_defect(text)}")
-    return binascii.a2b_base64(plain)
+    # Some versions of Python accept more padding, even in the strict mode.
+    if not len(plain) % 4 and not plain.endswith("==="):
+        try:
+            return binascii.a2b_base64(plain, strict_mode=True)
+        except ValueError:
+            pass
+    raise JsonError(f"illegal base64 data at input byte {_first_defect(text)}")
 
 
 def _first_defect(text: str) -> int:

@@ -11,10 +11,13 @@ from typing import Final
 
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 
+from etcdkit.base.varint import encode_varint
 from etcdkit.pb.fields import is_repeated
 
 BOOL, INT64, UINT64, UINT32, ENUM, TEXT, BYTES, MESSAGE = range(8)
 
+_VARINT: Final = 0
+_LENGTH_DELIMITED: Final = 2
 _KINDS: Final = {
     FieldDescriptor.TYPE_BOOL: BOOL,
     FieldDescriptor.TYPE_INT64: INT64,
@@ -44,6 +47,10 @@ class MessageField:
         "names",
         "numbers",
         "type_",
+        "label",
+        "has_length",
+        "tag",
+        "unwritten",
     )
 
     def __init__(self, field: FieldDescriptor) -> None:
@@ -61,6 +68,11 @@ class MessageField:
             self.names = {value.number: value.name for value in field.enum_type.values}
             self.numbers = {value.name: value.number for value in field.enum_type.values}
         self.type_: MessageSchema | None = None  # for message fields
+        self.label = f'"{self.name}":'.encode()
+        self.has_length = self.kind in (TEXT, BYTES, MESSAGE)
+        self.tag = encode_varint(self.number << 3 | (_LENGTH_DELIMITED if self.has_length else _VARINT))
+        # Proto3 does not write default values.
+        self.unwritten = None if self.oneof or self.kind == MESSAGE else b"" if self.has_length else b"\0"
 
 
 class MessageSchema:

@@ -12,7 +12,6 @@ Upstream: server/proxy/httpproxy/reverse.go, proxy.go.
 
 from __future__ import annotations
 
-import asyncio
 import json
 import logging
 from time import monotonic
@@ -26,6 +25,7 @@ from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.ops.responses import json_response, only_get
 from etcdkit.api.ops.web_guard import WebGuard
 from etcdkit.base.log import log_info
+from etcdkit.base.loop.abandon import run_unless_left
 from etcdkit.proxy.v2.director import Director, UpstreamEndpoint
 from etcdkit.proxy.v2.metrics import FAILED_GETTING, FAILED_SENDING, ZERO_ENDPOINTS, RequestCounts
 from etcdkit.proxy.v2.upstream import NotSent, ProxiedRequest, Upstream
@@ -103,19 +103,10 @@ class V2Proxy:
         body = await _read_body(receive)
         if body is None:
             return
-        passing = asyncio.ensure_future(self._pass_on(_request_of(scope, body), scope, receive, send))
-        leaving = asyncio.ensure_future(_wait_disconnect(receive))
-        try:
-            await asyncio.wait((passing, leaving), return_when=asyncio.FIRST_COMPLETED)
-            if passing.done():
-                passing.result()
-            else:
-                host, port = scope["client"] or ("", 0)
-                log_info(self._log, "client closed request prematurely", remote_addr=f"{host}:{port}")
-        finally:
-            passing.cancel()
-            leaving.cancel()
-            await asyncio.wait((passing, leaving))
+        passing = self._pass_on(_request_of(scope, body), scope, receive, send)
+        if not await run_unless_left(passing, lambda: _wait_disconnect(receive)):
+            host, port = scope["client"] or ("", 0)
+            log_info(self._log, "client closed request prematurely", remote_addr=f"{host}:{port}")
 
     async def _pass_on(self, request: ProxiedRequest, scope: Scope, receive: Receive, send: Send) -> None:
         started = monotonic()
