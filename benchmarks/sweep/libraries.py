@@ -32,15 +32,19 @@ class Library:
         """Run a method of the library's loads, and return its result."""
         stdin, stdout = self._process.stdin, self._process.stdout
         assert stdin is not None and stdout is not None
-        with deadline(self._process):
-            stdin.write(json.dumps([load, arguments], default=bytes.decode).encode() + b"\n")
-            stdin.flush()
-            line = stdout.readline()
+        line = b""
+        if self._process.poll() is None:
+            with deadline(self._process):
+                stdin.write(json.dumps([load, arguments], default=bytes.decode).encode() + b"\n")
+                stdin.flush()
+                line = stdout.readline()
         if not line:
             self._log.seek(0)
             raise BenchError(self._log.read().decode(errors="replace").strip()[-300:] or "the client hangs")
         if (answer := json.loads(line)) is None:
             raise Lacking
+        if "error" in answer:
+            raise BenchError(answer["error"])
         self._seconds += answer["seconds"]
         return answer["result"]
 

@@ -69,6 +69,8 @@ def measure(row: Row[Any], lab: Lab, shape: Shape, turns: int) -> Result:
             _take_turns(row, lab, list(series.values()), turns)
     except (BenchError, EtcdError, OSError, HTTPException) as error:
         return Result(row=row, sizes=sizes, failure=str(error) or repr(error))
+    except (LookupError, ValueError) as error:
+        return Result(row=row, sizes=sizes, failure=f"an answer has the wrong form: {error!r}")
     sides = dict.fromkeys(side for side, _ in series)
     seconds = {side: (_cost(row, series, side, sizes[0]), _cost(row, series, side, sizes[1])) for side in sides}
     return Result(row=row, sizes=sizes, seconds=seconds)

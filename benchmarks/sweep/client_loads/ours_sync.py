@@ -10,8 +10,8 @@ from etcdkit import Client, missing, put
 
 from .serve import serve
 
-# The loads that need what `Client.settings` came with.
-NEWER = ("settings", "schedules", "queue_ids")
+# These loads need a release that has `Client.settings`.
+NEWER = ("settings", "schedules", "queue_ids", "leader")
 
 
 @dataclass

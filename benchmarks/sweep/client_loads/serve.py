@@ -23,9 +23,12 @@ def serve(make_loads: Callable[[str], Any]) -> None:
                 continue
             load = getattr(loads, name)
             before = time.process_time()
-            result = runner.run(load(*arguments)) if inspect.iscoroutinefunction(load) else load(*arguments)
-            seconds = time.process_time() - before
-            print(json.dumps({"seconds": seconds, "result": result}), flush=True)
+            try:
+                result = runner.run(load(*arguments)) if inspect.iscoroutinefunction(load) else load(*arguments)
+                answer = {"seconds": time.process_time() - before, "result": result}
+            except Exception as error:  # the next rows still need this process
+                answer = {"error": repr(error)}
+            print(json.dumps(answer), flush=True)
 
 
 async def in_tasks(load: Callable[[list[Any]], Awaitable[None]], items: list[Any]) -> None:

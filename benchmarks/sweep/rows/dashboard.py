@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any, Final
 
 from benchmarks.sweep.calls import Http
-from benchmarks.sweep.row import NO_PEER, Action, Case, Cost, Row, expect, repeated
+from benchmarks.sweep.row import NO_PEER, Action, Case, Cost, Lacking, Row, expect, repeated
 from benchmarks.sweep.rows.gateway import GETS, decode_pairs, encode, encode_pair
 from benchmarks.sweep.rows.reads import KEYS, some_stored
 from benchmarks.sweep.servers import Server, filled, separate, writable
@@ -111,6 +111,8 @@ def leases(server: Server, case: Case) -> Action:
 
     def action() -> None:
         pages = [_ask(http, "leases")]
+        if "next" not in pages[0]:
+            raise Lacking
         while pages[-1]["next"]:
             pages.append(_ask(http, "leases", **pages[-1]["next"]))
         expect("leases", [int(lease["id"], 16) for page in pages for lease in page["leases"]], expected)
