@@ -7,7 +7,7 @@ need not become objects first. The text comes in chunks, so a large response is 
 
 from __future__ import annotations
 
-from base64 import b64encode
+from binascii import b2a_base64
 from io import BytesIO
 from typing import Final
 
@@ -66,12 +66,12 @@ def _message_steps(schema: MessageSchema, message: Content, text: BytesIO) -> St
     while _read_fields(schema, reader, values):
         yield
     text.write(b"{")
-    comma = ""
+    comma = b""
     for field in schema.fields:
         found = values.get(field.number)
         if found is None:
             continue
-        label = f'{comma}"{field.name}":'.encode()
+        label = comma + field.label
         if field.is_repeated:
             text.write(label)
             yield from _list_steps(field, found, text)
@@ -83,7 +83,7 @@ def _message_steps(schema: MessageSchema, message: Content, text: BytesIO) -> St
             text.write(_write(field, found[-1]))
         else:
             continue
-        comma = ","
+        comma = b","
     text.write(b"}")
 
 
@@ -167,7 +167,7 @@ def _write(field: MessageField, value: int | Content) -> bytes:
     kind = field.kind
     if not isinstance(value, int):
         if kind == BYTES:
-            return b'"%s"' % b64encode(join(value))
+            return b'"%s"' % b2a_base64(join(value), newline=False)
         if kind == TEXT:
             return write_text(join(value).decode("utf-8", "replace")).encode()
         raise InvariantError(f"{field.name} is no number on the wire")

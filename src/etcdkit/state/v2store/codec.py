@@ -27,12 +27,11 @@ _ZERO_TIME: Final = "0001-01-01T00:00:00Z"
 _NS_PER_SECOND: Final = 1_000_000_000
 _NAMESPACE_LENGTH: Final = len("/1")
 _EPOCH: Final = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
-_SPECIAL_BYTES: Final = bytes(range(0x20)) + b'"\\<>&'
-_SHORT_ESCAPES: Final = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t"}
-# The backslash comes first, because the other escapes contain one.
+_SPECIAL_BYTES: Final = bytes(range(0x20)) + b"<>&"
+_SHORT_ESCAPES: Final = {"\n": "\\n", "\r": "\\r", "\t": "\\t"}
 _ESCAPES: Final = {
     character: _SHORT_ESCAPES.get(character) or f"\\u{ord(character):04x}"
-    for character in "\\\u2028\u2029" + _SPECIAL_BYTES.decode()
+    for character in "\u2028\u2029" + _SPECIAL_BYTES.decode()
 }
 # A lone surrogate stands for a byte of invalid UTF-8.
 _SURROGATE: Final = re.compile(r"[\ud800-\udfff]")
@@ -96,7 +95,9 @@ def encode_text(text: str) -> bytes:
 
 def encode_string(text: str) -> str:
     """Return `text` as a JSON string as Go writes it: HTML characters are escaped, and invalid UTF-8 is replaced."""
-    # Nearly all text has nothing to escape.
+    # The backslash comes first, because the other escapes contain one.
+    text = text.replace("\\", "\\\\").replace('"', '\\"')
+    # Nearly all text has nothing else to escape.
     if text.isascii() and len(text.encode().translate(None, _SPECIAL_BYTES)) == len(text):
         return f'"{text}"'
     for character, escape in _ESCAPES.items():  # no work in Python for each character: there may be millions

@@ -58,9 +58,6 @@ class Node:
     def is_dir(self) -> bool:
         return self.children is not None
 
-    def is_hidden(self) -> bool:
-        return self.name().startswith("_")
-
     def size(self) -> int:
         """Return about how many bytes of memory the node needs, without its children."""
         return NODE_BYTES + 2 * len(self.path) + len(self.value)
@@ -115,7 +112,7 @@ class Node:
         """Return the children that are not hidden, sorted by name. etcd sorts them only on demand."""
         assert self.children is not None
         return [
-            child.view(is_recursive=is_recursive, now_ns=now_ns)
-            for _, child in sorted(self.children.items())
-            if not child.is_hidden()
+            self.children[name].view(is_recursive=is_recursive, now_ns=now_ns)
+            for name in sorted(self.children)
+            if not name.startswith("_")
         ]
