@@ -35,7 +35,7 @@ class Shape:
 
     def pairs(self, count: int, prefix: bytes = STORED) -> Sequence[Pair]:
         """Return distinct keys with their values, in random order."""
-        return [(prefix + name, value) for name, value in _draw_pairs(self, count)]
+        return _with_prefix(self, count, prefix)
 
     def text(self, size: int) -> bytes:
         return (_draw_text(self.seed) * (size // TEXT_BYTES + 1))[:size]
@@ -60,6 +60,11 @@ def prefix_end(prefix: bytes) -> bytes:
 @lru_cache(maxsize=1)
 def _draw_text(seed: int) -> bytes:
     return "".join(random.Random(seed).choices(VALUE_LETTERS, k=TEXT_BYTES)).encode()
+
+
+@lru_cache(maxsize=8)
+def _with_prefix(shape: Shape, count: int, prefix: bytes) -> list[Pair]:
+    return [(prefix + name, value) for name, value in _draw_pairs(shape, count)]
 
 
 @lru_cache(maxsize=8)

@@ -96,6 +96,6 @@ def _rows(name: str, ours: str) -> Iterator[Row[Any]]:
 ROWS: Final = (
     *_rows("client", "ours_sync"),
     *_rows("async", "ours_async"),
-    Row("client-fixture", 30, "tests", Programs, fixture, Cost.COMMAND, NO_PEER),
+    Row("client-fixture", 15, "tests", Programs, fixture, Cost.COMMAND, NO_PEER),
     Row("start-client-import", 1, "", Programs, import_client, Cost.START, ("aetcd", "etcd-client-py")),
 )

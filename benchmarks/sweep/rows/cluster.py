@@ -33,7 +33,7 @@ def get(server: Server, case: Case) -> Action:
 
 ROWS: Final = (
     Row("cluster-get", 100, "keys", follower, get),
-    Row("cluster-keep-alive", 30, "leases", follower, leases.keep_alive),
+    Row("cluster-keep-alive", 20, "leases", follower, leases.keep_alive),
     Row("cluster-put", 20, "puts", follower, writes.puts, Cost.WRITES),
     Row("cluster-put-concurrent", 200, "puts", follower, partial(writes.puts, at_once=50), Cost.WRITES),
 )

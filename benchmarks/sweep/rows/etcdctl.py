@@ -14,7 +14,7 @@ from benchmarks.sweep.servers import filled, of_ours, separate, writable
 from benchmarks.sweep.shapes import STORED, prefix_end
 from etcdkit.pb import rpc_pb2 as pb
 
-KEYS: Final = 8_000
+KEYS: Final = 6_000
 PREFIX: Final = STORED.decode()
 POLL_SECONDS: Final = 0.02
 

@@ -14,7 +14,7 @@ from benchmarks.sweep.servers import new_filled, of_ours
 from benchmarks.sweep.shapes import STORED
 
 KEYS: Final = 10_000
-FEWER_KEYS: Final = 5_000
+FEWER_KEYS: Final = 4_000
 
 
 def find_snapshot(case: Case) -> Path:
@@ -135,7 +135,7 @@ ROWS: Final = (
     Row("etcdutl-ls", FEWER_KEYS, "keys", Programs, list_keys, Cost.COMMAND, NO_PEER),
     Row("etcdutl-diff", FEWER_KEYS, "keys", Programs, diff, Cost.COMMAND, NO_PEER),
     Row("etcdutl-usage", FEWER_KEYS, "keys", Programs, usage, Cost.COMMAND, NO_PEER),
-    Row("etcdutl-save", KEYS, "keys", Programs, save, Cost.COMMAND, NO_PEER),
+    Row("etcdutl-save", 1_500, "keys", Programs, save, Cost.COMMAND, NO_PEER),
     Row("etcdutl-export-data-dir", KEYS, "keys", Programs, export, Cost.COMMAND, NO_PEER),
     Row("start-etcdutl-restore", 1, "keys", Programs, restore, Cost.START),
 )
