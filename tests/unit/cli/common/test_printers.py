@@ -121,3 +121,21 @@ def test_long_cells_break_into_even_lines() -> None:
         "http://a-very-long-word-that-cannot-be-broken",
         "x",
     ]
+
+
+def test_a_watch_writes_a_long_json_line_in_one_call() -> None:
+    """A signal is the usual end of a watch. Between two calls, it would leave half a line."""
+    writes = []
+
+    class File(io.BytesIO):
+        def write(self, data):
+            writes.append(bytes(data))
+            return len(data)
+
+    events = [kv_pb2.Event(kv=kv_pb2.KeyValue(key=b"k", value=b"v" * 1000))] * 500
+    printer = make_printer("json", io.BufferedWriter(File()), hex_wanted=False)
+    printer.watch(rpc.WatchResponse(events=events))
+    printer.flush()
+
+    assert len(writes) == 1
+    assert writes[0].endswith(b"}\n") and len(json.loads(writes[0])["Events"]) == 500

@@ -9,7 +9,7 @@ Fields have the order and the names of the .proto file. Exceptions, all from Go'
 from __future__ import annotations
 
 from binascii import b2a_base64
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -127,16 +127,19 @@ class JsonPrinter(Printer):
     def _message(self, response: Message) -> None:
         is_about_members = "members" in response.DESCRIPTOR.fields_by_name
         hex_ids = self._hex and is_about_members and self.behavior.has_hex_member_json
-        self._write(_pieces(response, _STORAGE_DETAILS, hex_ids))
+        self._out.writelines(map(str.encode, _pieces(response, _STORAGE_DETAILS, hex_ids)))
         self.line(b"")
 
     def watch(self, response: rpc.WatchResponse) -> None:
-        self._write([f'{{"Header":{{{",".join(_header_members(response.header))}}},"Events":'])
-        self._write(_list_pieces(response.events, json_event))
-        self.line(
+        # One write: a signal is the usual end of a watch, and must not leave half a line.
+        line = bytearray(f'{{"Header":{{{",".join(_header_members(response.header))}}},"Events":'.encode())
+        for piece in _list_pieces(response.events, json_event):
+            line += piece.encode()
+        line += (
             f',"CompactRevision":{response.compact_revision},'
-            f'"Canceled":{_boolean(response.canceled)},"Created":{_boolean(response.created)}}}'
-        )
+            f'"Canceled":{_boolean(response.canceled)},"Created":{_boolean(response.created)}}}\n'
+        ).encode()
+        self._out.write(line)
 
     def lease_grant(self, response: rpc.LeaseGrantResponse) -> None:
         self._flat(
@@ -190,9 +193,6 @@ class JsonPrinter(Printer):
                 **details,
             )
         )
-
-    def _write(self, pieces: Iterable[str]) -> None:
-        self._out.writelines(map(str.encode, pieces))
 
     def _detailed(self, response: Message) -> str:
         return json_message(response, hidden=() if self.behavior.prints_storage_details else _STORAGE_DETAILS)
