@@ -139,6 +139,22 @@ async def test_close_ends_the_work_and_resigns(client, etcd, caplog):
     assert etcd.count("leader/") == 0 and "campaigning again" not in caplog.text
 
 
+@in_loop
+async def test_a_block_of_the_client_in_the_work_does_not_end_it(client):
+    def work(leadership):
+        with client:
+            client.put("key", "value")
+        return leadership.lost.is_set()
+
+    async def async_work(leadership):
+        async with client:
+            await client.put("key", "value")
+        return leadership.lost.is_set()
+
+    chosen = async_work if isinstance(client, AsyncClient) else work
+    assert await done(client.election("leader").run("a", chosen)) is False
+
+
 @pytest.mark.parametrize("half", HALVES)
 def test_a_campaign_waits_for_the_cluster(half, etcd_server, caplog, monkeypatch):
     module = aio_election if HALVES[half] is AsyncClient else sync_election

@@ -129,6 +129,7 @@ class AsyncElection:
             try:
                 async with leadership, cancel_when(leadership.lost):
                     scope.set_at_close(leadership.lost)
+                    scope._lifecycle.note_callback(leadership)
                     outcome = work(leadership)
                     # async only
                     if not isinstance(outcome, Awaitable):  # Blocking work keeps the lease from being renewed.
@@ -139,6 +140,7 @@ class AsyncElection:
                 if not scope.is_closed_anywhere:
                     logger().warning("the leadership of %r is lost: campaigning again", self._name)
             finally:
+                scope._lifecycle.callbacks.pop(leadership, None)
                 scope._lifecycle.wakers.pop(leadership.lost, None)
             await _pause(scope)
 

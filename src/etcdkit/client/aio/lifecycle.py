@@ -12,7 +12,7 @@ Rules
 
 What follows from them
   * `election.run` is a call. Its leadership has no block of the program's, so `close` ends it.
-  * A block in the function of `update` or `transact` counts as nested.
+  * A block in the function of `update`, `transact` or `election.run` counts as nested.
   * After a `close`, renewals and releases use other connections, and bypass the methods of a subclass.
   * A `close` in another event loop ends only waits. A `client.rpc` that was saved before a `close` stays closed.
   * `close` returns at once in a signal handler under gevent or eventlet, and at the interpreter's exit. A forked
@@ -51,20 +51,20 @@ class AsyncLifecycle:
         # Home, caller and `closings` of all that `close` waits for. Entries leave with a plain `pop`, before which no
         # signal handler can run.
         self.unsettled: dict[object, tuple[object, object, int]] = {}
-        self.transactions: dict[object, object] = {}  # the caller of each running `update` or `transact`
+        self.callbacks: dict[object, object] = {}  # the caller of each running `update`, `transact` or leader's work
         self.wakers: dict[object, Callable[[], None]] = {}  # for waits that have no connection which `close` could end
 
     def enter_block(self) -> None:
         self._blocks.append(current_home())
 
     def leave_block(self) -> bool:
-        """Return whether it was the last one. A block in the function of a transaction counts as nested."""
+        """Return whether it was the last one. A block in one of the `callbacks` counts as nested."""
         with suppress(ValueError):  # it began in the parent process, or in another event loop
             self._blocks.remove(current_home())
-        return current_home() not in self._blocks and current_caller() not in self.transactions.copy().values()
+        return current_home() not in self._blocks and current_caller() not in self.callbacks.copy().values()
 
-    def note_transaction(self, ticket: object) -> None:
-        self.transactions[ticket] = current_caller()
+    def note_callback(self, ticket: object) -> None:
+        self.callbacks[ticket] = current_caller()
 
     def note_unsettled(self, ticket: object) -> None:
         self.unsettled[ticket] = current_home(), current_caller(), self.closings

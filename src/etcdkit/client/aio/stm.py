@@ -155,7 +155,7 @@ async def run_transaction(
     while True:
         stm = AsyncStm(client, attempts, when)
         try:
-            client._lifecycle.note_transaction(stm)
+            client._lifecycle.note_callback(stm)
             result: Value = await resolve(work(stm))
             if not stm._is_compacted and await stm._commit():
                 return result
@@ -164,7 +164,7 @@ async def run_transaction(
                 raise
         finally:
             stm._is_over = True
-            client._lifecycle.transactions.pop(stm, None)
+            client._lifecycle.callbacks.pop(stm, None)
         await attempts.pause()
 
 

@@ -129,12 +129,14 @@ class Election:
             try:
                 with leadership, cancel_when(leadership.lost):
                     scope.set_at_close(leadership.lost)
+                    scope._lifecycle.note_callback(leadership)
                     outcome = work(leadership)
                     return resolve(outcome)
             except* LeaseLost:  # also from a task group of the work
                 if not scope.is_closed_anywhere:
                     logger().warning("the leadership of %r is lost: campaigning again", self._name)
             finally:
+                scope._lifecycle.callbacks.pop(leadership, None)
                 scope._lifecycle.wakers.pop(leadership.lost, None)
             _pause(scope)
 

@@ -156,7 +156,7 @@ def run_transaction(
     while True:
         stm = Stm(client, attempts, when)
         try:
-            client._lifecycle.note_transaction(stm)
+            client._lifecycle.note_callback(stm)
             result: Value = resolve(work(stm))
             if not stm._is_compacted and stm._commit():
                 return result
@@ -165,7 +165,7 @@ def run_transaction(
                 raise
         finally:
             stm._is_over = True
-            client._lifecycle.transactions.pop(stm, None)
+            client._lifecycle.callbacks.pop(stm, None)
         attempts.pause()
 
 
