@@ -20,7 +20,8 @@ RECOVER_QUORUM: Final = (
     "If the missing members are gone for good: keep them off, stop the others, learners too, and run `etcdutl inspect "
     "DATA_DIR` on each, with its --wal-dir if it has one. Choose the highest log last term, then the highest log last "
     "index. Copy that data directory as COPY to all members of the new cluster; copy any --wal-dir, too, and pass it "
-    f"to the restore as --from-wal-dir. {describe_restore('COPY')}"
+    "to the restore as --from-wal-dir. If no member has its data, use the newest backup as COPY. "
+    f"{describe_restore('COPY')}"
 )
 
 OTHER_CLUSTER_IDS: Final = "have different cluster IDs"

@@ -202,7 +202,10 @@ class Newcomer:
         if silent:
             raise MustWait(f"no answer from {', '.join(silent)}, which may have the cluster's data; start all members")
         if not self._plan:
-            raise MustWait("no cluster exists yet; this member is not listed, or its state is 'existing'")
+            raise MustWait(
+                "no cluster exists yet; this member is not listed, or its state is 'existing'. "
+                "If all members have lost their data, restore a backup"
+            )
         return tuple(tickets)
 
     def _choose_cluster_id(self, tickets: Sequence[str]) -> int:
