@@ -5,6 +5,7 @@ import subprocess
 import urllib.error
 import urllib.request
 from base64 import b64encode
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -56,6 +57,18 @@ def fill(member):
     return ask(member, "GET", "keys/net/config")[1]["node"]
 
 
+def enable_v2_authentication(member):
+    assert ask(member, "PUT", "auth/users/root", '{"user": "root", "password": "pw"}')[0] == 201
+    assert ask(member, "PUT", "auth/roles/guest", '{"role": "guest"}')[0] == 201
+    assert ask(member, "PUT", "auth/enable")[0] == 200
+    assert ask(member, "GET", "keys/")[0] == 401
+
+
+def enable_v3_authentication(member):
+    for words in ("user add root:pw", "user grant-role root root", "auth enable"):
+        assert run(ours_binary("etcdctl"), f"--endpoints={member.endpoint}", *words.split()).returncode == 0
+
+
 def read_v3(member):
     with patient_client([member.endpoint]) as client:
         return client.kv.get(b"v3").kvs[0].value
@@ -70,13 +83,13 @@ def member(tmp_path):
 @pytest.mark.parametrize("way", ["file", "folder", "stopped member"])
 def test_keys_and_users_come_back(member, tmp_path, way):
     node, backup = fill(member), tmp_path / "backup"
-    assert ask(member, "PUT", "auth/users/root", '{"user": "root", "password": "pw"}')[0] == 201
-    assert ask(member, "PUT", "auth/enable")[0] == 200
+    enable_v2_authentication(member)
+    enable_v3_authentication(member)
     if way == "stopped member":
         member.kill()
         done = run(ours_binary("etcdutl"), "snapshot", "save", f"--data-dir={tmp_path}/default.etcd", backup)
     else:
-        done = save(member, backup, *(["--keep=1"] if way == "folder" else []))
+        done = save(member, backup, "--user=root:pw", *(["--keep=1"] if way == "folder" else []))
     assert done.returncode == 0, done.stderr
 
     with restored(tmp_path, backup, *(["--revision=0"] if way == "folder" else [])) as new:
@@ -84,7 +97,23 @@ def test_keys_and_users_come_back(member, tmp_path, way):
         assert {**found, "ttl": 0} == {**node, "ttl": 0}
         assert ask(new, "GET", "keys/_hidden", user="root:pw")[0] == 200
         assert ask(new, "GET", "auth/users", user="root:wrong")[0] == 401
-        assert read_v3(new) == b"kept"
+        assert run(ours_binary("etcdctl"), f"--endpoints={new.endpoint}", "--user=root:pw", "get", "v3").stdout == (
+            "v3\nkept\n"
+        )
+
+
+def test_a_client_without_a_login_gets_no_v2_keys_that_need_one(member, tmp_path):
+    fill(member)
+    enable_v2_authentication(member)
+    backup = tmp_path / "backup"
+
+    refused = save(member, backup)
+    assert LARGE.encode() not in backup.read_bytes() and b"kept" in backup.read_bytes()
+    assert refused.returncode == 1 and "v3 authentication" in refused.stderr
+
+    assert ask(member, "DELETE", "auth/enable", user="root:pw")[0] == 200
+    assert save(member, backup).returncode == 0
+    assert LARGE.encode() in backup.read_bytes()
 
 
 def test_the_v2_index_does_not_go_back(member, tmp_path):
@@ -121,11 +150,35 @@ def test_a_backup_of_an_upstream_member_is_saved_and_fails(tmp_path):
             assert save(theirs, *words, "--allow-missing-v2").returncode == 0
         assert len(list_archives(tmp_path / "folder")) == 2
 
-        assert ask(theirs, "PUT", "auth/users/root", '{"user": "root", "password": "pw"}')[0] == 201
-        assert ask(theirs, "PUT", "auth/roles/guest", '{"role": "guest"}')[0] == 201
-        assert ask(theirs, "PUT", "auth/enable")[0] == 200
-        assert ask(theirs, "GET", "keys/")[0] == 401
-        assert save(theirs, tmp_path / "file").returncode == 0
+        enable_v2_authentication(theirs)
+        refused = save(theirs, tmp_path / "file")
+        assert refused.returncode == 1 and "of the v2 API" in refused.stderr
+
+
+def test_hidden_keys_of_an_upstream_member_are_found_in_its_last_events(tmp_path):
+    with start_etcd(tmp_path, binary=reference_binary("etcd"), flags=["--enable-v2"]) as theirs:
+        for verb, key in (("PUT", "gone"), ("DELETE", "gone"), ("PUT", "_hidden%20dir/key")):
+            assert ask(theirs, verb, f"keys/{key}")[0] in (200, 201)
+        refused = save(theirs, tmp_path / "file")
+        assert refused.returncode == 1 and "has keys of the v2 API" in refused.stderr
+
+        assert ask(theirs, "DELETE", "keys/_hidden%20dir?recursive=true")[0] == 200
+        done = save(theirs, tmp_path / "file")
+        assert done.returncode == 0 and "v2 API" not in done.stderr
+
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda _: ask(theirs, "PUT", "keys/gone"), range(1000)))
+        assert ask(theirs, "DELETE", "keys/gone")[0] == 200
+        for words in ([tmp_path / "file"], [tmp_path / "folder", "--keep=3"]):
+            done = save(theirs, *words)
+            assert done.returncode == 0 and "may have hidden keys" in done.stderr
+
+
+def test_v3_authentication_alone_is_no_sign_of_v2_keys(member, tmp_path):
+    enable_v3_authentication(member)
+    assert ask(member, "GET", "keys/")[0] == 401
+    done = save(member, tmp_path / "file", "--user=root:pw")
+    assert done.returncode == 0 and "v2 API" not in done.stderr
 
 
 def test_the_archiver_goes_on_and_shows_the_failure_while_there_are_v2_keys(member, tmp_path):
@@ -138,13 +191,13 @@ def test_the_archiver_goes_on_and_shows_the_failure_while_there_are_v2_keys(memb
     archiver = Archiver(member.endpoint, folder, ["--incremental", "--every=200ms"])
     try:
         wait_for_metric(1)
-        ask(member, "PUT", "keys/name", "value=1")
+        ask(member, "PUT", "keys/_hidden", "value=1")
         wait_for_metric(0)
         count = len(list_archives(folder))
         wait_until(lambda: len(list_archives(folder)) > count + 1)
         assert archiver.printed.count("has keys of the v2 API") == 1
 
-        ask(member, "DELETE", "keys/name")
+        ask(member, "DELETE", "keys/_hidden")
         wait_for_metric(1)
     finally:
         archiver.process.kill()

@@ -28,7 +28,7 @@ from etcdkit.admin.backup.download import download
 from etcdkit.admin.backup.folder import BackupFolder, reported
 from etcdkit.admin.backup.metrics import add_label, format_metrics, read_count, write_metrics
 from etcdkit.admin.backup.retention import Retention
-from etcdkit.admin.backup.v2_keys import describe_missing_v2_keys
+from etcdkit.admin.backup.v2_keys import find_missing_v2
 from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, reason_of
 from etcdkit.base.errors import EtcdError
 from etcdkit.storage.bolt.v2_trailer import has_trailer
@@ -224,12 +224,14 @@ class Saver:
     def check_v2_keys(self, part: Path, endpoint: str, backup: str) -> None:
         """Note a failure if the member has v2 keys, and the archive does not. Raise OSError."""
         is_fine = self.settings.allow_missing_v2 or has_trailer(part)
-        missing = None if is_fine else describe_missing_v2_keys(self.access, endpoint, backup)
-        if missing is None:
+        missing = None if is_fine else find_missing_v2(self.access, endpoint, backup)
+        if missing is None or not missing.is_certain:
             self.failed.discard(V2_KEYS)
+            if missing is not None:
+                self.log.warn(missing.text)
         elif V2_KEYS not in self.failed:
             self.failed.add(V2_KEYS)
-            self.log.error(missing)
+            self.log.error(missing.text)
 
     @contextmanager
     def noting_failure(self, work: str) -> Iterator[None]:

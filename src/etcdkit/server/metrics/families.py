@@ -138,6 +138,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcd_debugging_store_expires_total", "counter", "Expired v2 keys.", lambda s: s.state.v2store.stats.expire_count),
     Family("etcd_debugging_store_watch_requests_total", "counter", "v2 watch requests.", lambda s: s.state.v2store.watchers.asked_total),
     Family("etcd_debugging_store_watchers", "gauge", "Watchers of the v2 store.", lambda s: s.state.v2store.watchers.count),
+    Family("etcdkit_v2_in_use", "gauge", "1 if there are v2 keys, or v2 authentication is on.", readers.v2_in_use),
     # Network
     Family("etcd_network_active_peers", "gauge", "Connections to peers.", lambda s: readers.by_link(s, s.peers.network.metrics().active), ("Local", "Remote")),
     Family("etcd_network_disconnected_peers_total", "counter", "Connections to peers that were lost.", lambda s: readers.by_link(s, s.peers.network.metrics().disconnected), ("Local", "Remote")),

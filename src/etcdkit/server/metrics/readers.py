@@ -25,6 +25,7 @@ from etcdkit.server.metrics.source import (
     MetricsSource,
 )
 from etcdkit.server.server import Server
+from etcdkit.state.v2store.user_content import has_authentication, has_keys
 from etcdkit.transport.peer.counters import Observation, PeerCounters
 
 # etcd's names for writes to the v2 store -> those of our statistics.
@@ -94,6 +95,10 @@ def identity(label: str) -> Counts:
 def leader_changes_last_hour(server: Server) -> int:
     hour_ago = server.environment.loop.time() - 3600
     return sum(time > hour_ago for time in server.leader_change_times)
+
+
+def v2_in_use(server: Server) -> int:
+    return int(has_keys(server.state.v2store) or has_authentication(server.state.v2store))
 
 
 def v2_reads(server: Server) -> Counts:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
 from typing import Final
 
 from etcdkit.base.disk.file_digest import DIGEST_BYTES
@@ -23,16 +23,18 @@ TURN_BYTES: Final = 32 * SNAPSHOT_BLOB_BYTES
 class ClientSnapshot:
     """Call `wait_begun` first, then `read_blobs` and `read_digest`, and `close` in any case."""
 
-    def __init__(self, backend: ServerBackend, v2store: V2Store) -> None:
-        """Raise OSError."""
+    def __init__(self, backend: ServerBackend, v2store: V2Store, may_have_v2: Callable[[], bool]) -> None:
+        """`may_have_v2` is asked when the content is decided. Raise OSError."""
         self._v2store = v2store
+        self._may_have_v2 = may_have_v2
         self._moment: Moment | None = None
         self._trailer = b""
         self._sha256 = hashlib.sha256()  # only of a file with a trailer: the export's process hashes all others
         self._export = ExportStream(backend, self._take_moment)
 
     def _take_moment(self) -> None:
-        self._moment = begin_backup(self._v2store)
+        if self._may_have_v2():
+            self._moment = begin_backup(self._v2store)
 
     @property
     def size(self) -> int:

@@ -25,10 +25,12 @@ from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.client_snapshot import ClientSnapshot
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.alarm import AlarmStore, name_alarm
+from etcdkit.state.auth import AuthStore
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.v2store import V2Store
+from etcdkit.state.v2store.user_content import has_authentication
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.maintenance_rules import Task
@@ -46,6 +48,7 @@ class Maintenance:
         member_id: int,
         store: Store,
         v2store: V2Store,
+        auth: AuthStore,
         backend: ServerBackend,
         schedule: TaskSchedule,
         alarms: AlarmStore,
@@ -60,6 +63,7 @@ class Maintenance:
         self._member_id = member_id
         self._store = store
         self._v2store = v2store
+        self._auth = auth
         self._backend = backend
         self._alarms = alarms
         self._membership = membership
@@ -196,11 +200,18 @@ class Maintenance:
             log_warn(self._log, "aborted a stalled snapshot download to free disk space", error=str(error))
             raise EtcdError("the snapshot's reader has stalled, and the member needs disk space", ABORTED) from error
 
+    def _may_send_v2(self) -> bool:
+        """Without v3 authentication any client gets a snapshot, so it must not have what needs a v2 password."""
+        if self._auth.is_enabled or not has_authentication(self._v2store):
+            return True
+        log_warn(self._log, "the snapshot lacks the v2 keys and users, which need a password; enable v3 authentication")
+        return False
+
     async def _export(self) -> AsyncGenerator[rpc_pb2.SnapshotResponse, None]:
         """Pass on what a child process writes. A file in between would delay the syncs of the log."""
         started = self._loop.time()
         version = self._membership.storage_version
-        with closing(ClientSnapshot(self._backend, self._v2store)) as export:
+        with closing(ClientSnapshot(self._backend, self._v2store, self._may_send_v2)) as export:
             await export.wait_begun()
             log_info(
                 self._log,

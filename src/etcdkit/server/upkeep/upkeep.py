@@ -82,6 +82,7 @@ class Upkeep:
             member_id=member_id,
             store=state.store,
             v2store=state.v2store,
+            auth=state.applier.auth,
             backend=backend,
             schedule=schedule,
             alarms=state.alarms,

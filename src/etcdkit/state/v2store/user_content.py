@@ -24,6 +24,10 @@ def has_keys(store: V2Store) -> bool:
     return keys is not None and bool(keys.children)
 
 
+def has_authentication(store: V2Store) -> bool:
+    return store.find_value(AUTH_ENABLED) == "true"
+
+
 def has_user_content(store: V2Store) -> bool:
     """Return whether a later etcd would refuse the store."""
     return bool(_list_user_content(store))
@@ -48,7 +52,7 @@ def remove_user_content(store: V2Store) -> None:
     """Leave only what a later etcd accepts."""
     for path in _list_user_content(store):
         store.delete(path, recursive=True)
-    if store.find_value(AUTH_ENABLED) == "true":  # without its users, no login would work after a downgrade
+    if has_authentication(store):  # without its users, no login would work after a downgrade
         store.delete(AUTH_ENABLED)
 
 

@@ -59,10 +59,12 @@ def run_save(session: Session) -> None:
     if version and session.behavior.prints_storage_details:
         print(f"Server version {version}")
     if not (session.flags.boolean("allow-missing-v2") or has_trailer(Path(path))):
-        from etcdkit.admin.backup.v2_keys import describe_missing_v2_keys
+        from etcdkit.admin.backup.v2_keys import find_missing_v2
 
-        if missing := describe_missing_v2_keys(session, endpoints[0], "its snapshot"):
-            raise Exit(ERROR, missing)
+        if missing := find_missing_v2(session, endpoints[0], "its snapshot"):
+            if missing.is_certain:
+                raise Exit(ERROR, missing.text)
+            session.warn(missing.text)
 
 
 def _save_into_folder(session: Session) -> None:
