@@ -5,6 +5,10 @@ Rules
   * A group's flags end at the first argument. A command's flags may be anywhere: they are moved to the front, each with
     the word after it. A word that begins with `-` but is not a flag of the command is an argument if one comes before
     it.
+  * Upstream also moves the word after a boolean, and so takes all later flags for arguments, which most commands then
+    ignore. Here they are flags, unless the command uses them as arguments, such as the value of `mk`.
+  * Behind the arguments that a command uses, a global flag counts, and an unknown flag is an error. Upstream ignores
+    both.
   * `--` ends the flags.
   * A flag has one or two names; using both in one command line is an error.
 
@@ -51,41 +55,61 @@ def parse_group_flags(flags: Sequence[CommandFlag], words: Sequence[str]) -> Par
     return parser.parsed
 
 
-def parse_command_flags(flags: Sequence[CommandFlag], words: Sequence[str]) -> ParsedFlags:
-    """Parse flags at any position. `dash_index` is the number of arguments before `--`. Raise FlagError."""
+def parse_command_flags(flags: Sequence[CommandFlag], words: Sequence[str], used: int = 1) -> ParsedFlags:
+    """Parse flags at any position, for a command that uses so many arguments. Raise FlagError.
+
+    `dash_index` is the number of arguments before `--`.
+    """
+    parsed = _parse_sorted(flags, words, as_upstream=True)
+    return parsed if len(parsed.arguments) <= used else _parse_sorted(flags, words, as_upstream=False)
+
+
+def take_late_options(flags: Sequence[CommandFlag], options: ParsedFlags, command: ParsedFlags, used: int) -> None:
+    """Add the global `flags` behind the `used` arguments of a command to `options`. Raise FlagError."""
     parser = _Parser(flags)
-    moved, arguments, dash_index = _sort_words(parser.by_name, words)
+    parser.parsed = options
+    words = command.arguments[used : command.dash_index]
+    while words:
+        parser.run(words)
+        words = options.arguments[1:]
+
+
+def _parse_sorted(flags: Sequence[CommandFlag], words: Sequence[str], *, as_upstream: bool) -> ParsedFlags:
+    parser = _Parser(flags)
+    moved, arguments, dash_index = _sort_words(parser.by_name, words, as_upstream=as_upstream)
     parser.run([*moved, *([] if dash_index is None else ["--"]), *arguments])
     parser.check_forms()
     parser.parsed.dash_index = dash_index
     return parser.parsed
 
 
-def _sort_words(by_name: dict[str, CommandFlag], words: Sequence[str]) -> tuple[list[str], list[str], int | None]:
+def _sort_words(
+    by_name: dict[str, CommandFlag], words: Sequence[str], *, as_upstream: bool
+) -> tuple[list[str], list[str], int | None]:
     """Return the flags with the words after them, the other words, and how many of these came before `--`."""
     flags: list[str] = []
     others: list[str] = []
     may_be_value = False
     for at, word in enumerate(words):
-        is_flag = _is_flag(by_name, word)
-        if may_be_value and not is_flag:
+        flag = _find_flag(by_name, word)
+        if may_be_value and flag is None:
             may_be_value = False
             flags.append(word)
         elif word == "--":
             return flags, others + list(words[at + 1 :]), len(others)
-        elif is_flag:
-            may_be_value = "=" not in word
+        elif flag is not None:
+            may_be_value = "=" not in word and (as_upstream or not flag.is_boolean)
             flags.append(word)
         else:
             others.append(word)
     return flags, others, None
 
 
-def _is_flag(by_name: dict[str, CommandFlag], word: str) -> bool:
+def _find_flag(by_name: dict[str, CommandFlag], word: str) -> CommandFlag | None:
     if word in ("-", "--") or not word.startswith("-"):
-        return False
+        return None
     name = word[2:] if word.startswith("--") else word[1:]
-    return name.removeprefix("-").partition("=")[0] in by_name
+    return by_name.get(name.removeprefix("-").partition("=")[0])
 
 
 class _Parser:

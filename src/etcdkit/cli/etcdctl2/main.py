@@ -9,6 +9,7 @@ command; 4 rejected by the cluster; 5 `cluster-health` found an unhealthy member
 
 Output and exit codes match etcdctl 3.4.23, except for help, --version and these cases:
   * `exec-watch KEY -- PROGRAM` always works. Debian's 3.4.23 needs a flag before the key.
+  * No flag behind the arguments is ignored. Upstream drops the index of `watch -r / --after-index 3`.
   * `cluster-health` gives up on a hung member after --total-timeout. Upstream waits for ever.
   * `backup` keeps log entries that are not yet marked as committed, because they may have been acknowledged.
   * `backup` preserves the results of `prevIndex` requests and the names of in-order keys. Upstream shifts them.
@@ -28,13 +29,15 @@ from etcdkit.cli.common.flags import FlagError, ParsedFlags
 from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import NO_HELP_TOPIC, OK, Failure, plain_line, server_error_line
-from etcdkit.cli.etcdctl2.flags import TwoForms, parse_command_flags, parse_group_flags
+from etcdkit.cli.etcdctl2.flags import TwoForms, parse_command_flags, parse_group_flags, take_late_options
 from etcdkit.cli.etcdctl2.output import print_line, write, write_error
 from etcdkit.cli.etcdctl2.session import V2Session
 from etcdkit.cli.etcdctl2.table import COMMANDS, GLOBAL_FLAGS, HELP, HELP_FLAG
 
 PROGRAM: Final = "etcdctl"
 SUMMARY: Final = "a command line client for the keys of API 2"
+# Their second argument is a value, which may look like a flag.
+VALUE_COMMANDS: Final = ("mk", "set", "update")
 
 
 class _Runner(Protocol):
@@ -69,7 +72,7 @@ def _run_program(words: Sequence[str], environment: Mapping[str, str]) -> None:
     elif command.children:
         _run_group(command, rest, options, environment)
     else:
-        flags = _parse_or_explain(f"{PROGRAM} {name}", command, rest)
+        flags = _parse_or_explain(f"{PROGRAM} {name}", command, rest, options)
         if flags is not None:
             _run_command(command, V2Session(options, flags, environment), server_error_line)
 
@@ -91,7 +94,7 @@ def _run_group(group: Command, words: Sequence[str], options: ParsedFlags, envir
     command = _find(group.children, child)
     if command is HELP:
         return _run_help(group.children, name, rest, app_text(name, group.summary, group.children, [HELP_FLAG]))
-    flags = _parse_or_explain(f"{name} {child}", command, rest)
+    flags = _parse_or_explain(f"{name} {child}", command, rest, options)
     if flags is not None:
         _run_command(command, V2Session(options, flags, environment), plain_line)
 
@@ -119,12 +122,24 @@ def _run_help(commands: Sequence[Command], group: str, words: Sequence[str], pag
     write(command_text(own_name if command is HELP else f"{group or PROGRAM} {command.name}", command))
 
 
-def _parse_or_explain(name: str, command: Command, words: Sequence[str]) -> ParsedFlags | None:
-    """Return a command's flags and arguments, or None after printing its help if requested. Raise Failure."""
+def _parse_or_explain(
+    name: str, command: Command, words: Sequence[str], options: ParsedFlags | None = None
+) -> ParsedFlags | None:
+    """Return a command's flags and arguments, or None after printing its help if requested. Raise Failure.
+
+    Global flags behind the arguments go into `options`.
+    """
     from etcdkit.cli.etcdctl2.help import command_text
 
+    used = 2 if command.name in VALUE_COMMANDS else 1
+    if command.name == "exec-watch" and "--" not in words:
+        used = len(words)  # They may all be the program's.
     try:
-        flags = parse_command_flags([*command.flags, HELP_FLAG], words)
+        flags = parse_command_flags([*command.flags, HELP_FLAG], words, used)
+        # In `exec-watch sh -c TEXT -- KEY`, the second word is the program's.
+        is_program = command.name == "exec-watch" and not "".join(flags.arguments[1:2]).startswith("--")
+        if options is not None and not is_program:
+            take_late_options(GLOBAL_FLAGS, options, flags, used)
     except FlagError as error:
         write(f"Incorrect Usage: {error}\n\n{command_text(name, command)}")
         raise plain_line(error) from None

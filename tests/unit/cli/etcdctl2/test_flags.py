@@ -34,11 +34,10 @@ def test_a_commands_flags_may_stand_anywhere(line: str, arguments: list[str], da
     assert (parsed.integer("ttl"), parsed.arguments, parsed.dash_index) == (5, arguments, dash_index)
 
 
-def test_a_word_behind_a_boolean_flag_ends_the_flags() -> None:
-    """It is moved with the flag, as in the original: what follows is no flag any more."""
+def test_a_word_behind_a_boolean_flag_does_not_end_the_flags() -> None:
     parsed = parse_command_flags(LS, ["--sort", "/x", "--recursive"])
-    assert (parsed.boolean("sort"), parsed.boolean("recursive")) == (True, False)
-    assert parsed.arguments == ["/x", "--recursive"]
+    assert (parsed.boolean("sort"), parsed.boolean("recursive")) == (True, True)
+    assert parsed.arguments == ["/x"]
 
 
 @pytest.mark.parametrize(

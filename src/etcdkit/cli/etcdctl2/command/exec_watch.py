@@ -44,10 +44,10 @@ def run(session: V2Session) -> None:
 
 def _split(words: list[str], dash_index: int | None) -> tuple[str, list[str]]:
     """Return the key, and the program with its arguments."""
-    if "--" in words[1:]:  # If a flag comes before the key, the dashes are still in the list.
+    if dash_index and (dash_index == 1 or words[1].startswith("--")):  # Global flags may follow the key.
+        return words[0], words[dash_index:]
+    if "--" in words[1:]:  # Earlier dashes have ended the flags.
         return words[0], words[2:]
-    if dash_index == 1:
-        return words[0], words[1:]
     return words[-1], words[:-1]
 
 

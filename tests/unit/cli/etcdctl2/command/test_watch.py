@@ -28,3 +28,10 @@ def test_for_ever_ends_with_an_error() -> None:
     with member_with(answer(CHANGE), answer(CLEARED, 400)) as member:
         outcome = etcdctl2(member.url, "watch", "-f", "x")
     assert outcome == Outcome(4, "v\n", f"Error:  401: {CLEARED['message']} (c) [9]\n")
+
+
+@pytest.mark.parametrize("line", ["-r x --after-index 5", "x -r --after-index=5", "-r x --after-index 5 --no-sync"])
+def test_flags_count_behind_the_key(line):
+    with member_with(answer(CHANGE)) as member:
+        assert etcdctl2(member.url, "watch", *line.split()) == Outcome(0, "[set] /x/y\nv\n")
+    assert member.requests == ["GET /v2/keys/x?recursive=true&wait=true&waitIndex=6"]
