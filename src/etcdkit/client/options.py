@@ -104,9 +104,9 @@ def make_options(
 ) -> Options:
     """Return the settings. The context fills what was not given; without one and without endpoints, the variables."""
     _check_ssl_context(ssl_context, has_files=bool(ca or cert or key or key_password))
-    _check_inherited(context, endpoints, discovery_srv, discovery_srv_name, environment)
     given = {"endpoints": endpoints is not None, "discovery-srv": discovery_srv, "user": user, "password": password}
     settings = _read_settings(context, {**given, "cacert": ca, "cert": cert}, environment)
+    _check_servers(context, endpoints, discovery_srv, discovery_srv_name, environment, "password" in settings)
     endpoints = settings.get("endpoints", endpoints)
     user, password = user or settings.get("user", ""), password or settings.get("password", "")
     name, secret = split_login(to_bytes(user), to_bytes(password))
@@ -141,20 +141,28 @@ def make_options(
     )
 
 
-def _check_inherited(
-    context: str | None, endpoints: str | Sequence[str] | None, domain: str, name: str, environment: Mapping[str, str]
+def _check_servers(
+    context: str | None,
+    endpoints: str | Sequence[str] | None,
+    domain: str,
+    name: str,
+    environment: Mapping[str, str],
+    has_password: bool,
 ) -> None:
-    """Raise ValueError if a context that a parent etcdctl has passed on would give its credentials to other servers.
+    """Raise ValueError if a context that may come from the environment would give its credentials to other servers.
 
-    An etcdctl ignores that context. Here the caller may have named it on purpose, and would lose its TLS settings.
+    An etcdctl ignores a context that a parent etcdctl has passed on. Here the caller may have named it on purpose, and
+    would lose its TLS settings.
     """
-    if not context or context != environment.get(INHERITED_VARIABLE):
+    is_inherited = context == environment.get(INHERITED_VARIABLE)
+    if not context or not (is_inherited or (has_password and context == environment.get(CONTEXT_VARIABLE))):
         return
     from etcdkit.client.contexts import names_servers
 
     dns = {flag: text for flag, text in (("discovery-srv", domain), ("discovery-srv-name", name)) if text}
     if not names_servers(context, () if endpoints is None else _list_endpoints(endpoints), dns, environment):
-        text = f"context {context!r} is inherited from etcdctl, and does not name these servers"
+        origin = "inherited from etcdctl" if is_inherited else f"set in {CONTEXT_VARIABLE}"
+        text = f"context {context!r} is {origin}, and does not name these servers"
         raise ValueError(f"{text}: leave context= out, or list them in the context")
 
 

@@ -226,11 +226,16 @@ def test_a_context_from_the_variable_is_refused_beside_other_endpoints(write, mo
 
 
 @pytest.mark.parametrize("servers", [{"endpoints": "b:2,c:3"}, {"discovery_srv": "x.test"}])
-def test_an_inherited_context_gives_its_password_only_to_its_servers(write, monkeypatch, servers):
+def test_a_context_from_the_environment_gives_its_password_only_to_its_servers(write, monkeypatch, servers):
     write(f'{PROD}user = "app:{SECRET}"')
     monkeypatch.setattr(discovery, "find_urls", lambda *_, **__: ["c:3"])
+    assert Client(**servers, context="prod").options.password == SECRET.encode()  # the caller has named both
+
     monkeypatch.setenv("ETCDCTL_CONTEXT", "prod")
-    assert Client(**servers, context="prod").options.password == SECRET.encode()  # the user has exported it
+    with pytest.raises(ValueError, match="context 'prod' is set in ETCDCTL_CONTEXT, and does not name these servers"):
+        Client(**servers, context="prod")
+    assert Client(**servers, context="prod", password="own").options.password == b"own"
+    assert Client("b:2", context="prod").options.password == SECRET.encode()
 
     monkeypatch.setenv("ETCDKIT_INHERITED_CONTEXT", "prod")
     with pytest.raises(ValueError, match="context 'prod' is inherited from etcdctl, and does not name these servers"):

@@ -308,12 +308,17 @@ class Session(CommandSession):
             raise Exit(BAD_ARGS, str(error)) from None
 
     def _apply_context(self, name: str) -> None:
-        from etcdkit.client.contexts import read_context
+        from etcdkit.client.contexts import SECRET_KEYS, read_context
 
         given = [flag.name for flag in GLOBAL_FLAGS if self.flags.is_given(flag.name)]
         try:
-            self.from_context = read_context(join_escapes(name), given, self.environment, self.warn)
-            for key, text in self.from_context.items():
+            settings = read_context(join_escapes(name), given, self.environment, self.warn)
+            # The variable may have been exported long ago, and the flags may mean another cluster.
+            if settings.keys() & SECRET_KEYS and not self.flags.is_given("context") and self._replaces_servers(name):
+                text = f"{CONTEXT_VARIABLE} names {name!r}, whose password or token would go to servers that it lacks"
+                raise ValueError(f"{text}: pass --context={name} if they are of its cluster, or unset the variable")
+            self.from_context = settings
+            for key, text in settings.items():
                 self.flags.set(key, text)
         except ValueError as error:
             raise Exit(BAD_ARGS, str(error)) from None

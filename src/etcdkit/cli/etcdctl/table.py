@@ -225,8 +225,8 @@ Variables:
 Flags:
   A flag overrides its key. --user and --password also drop the context's password and token, --cert
   its key, and --cacert its `insecure-skip-tls-verify`.
-  --endpoints and --discovery-srv replace the context's servers, but keep its credentials. Use them
-  only for members of the same cluster.
+  --endpoints and --discovery-srv replace the context's servers, but keep its credentials. Servers that
+  the context does not list get its password or token only with --context; ETCDCTL_CONTEXT is refused.
 
 Programs under `lock`, `watch` and --after-save:
   They inherit --context as ETCDCTL_CONTEXT. The command fails if they would also inherit a variable for

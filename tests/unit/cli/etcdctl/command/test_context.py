@@ -159,7 +159,9 @@ def test_a_child_gets_the_context_or_is_refused(file, monkeypatch, command, flag
         ("", "--endpoints=https://b.test:2,c:3", ""),
         ("", "--discovery-srv=x.test", ""),
         ("", "--context=prod --endpoints=c:3", "hunter2"),
-        ("prod", "--endpoints=c:3", "hunter2"),
+        ("prod", "--endpoints=https://b.test:2", "hunter2"),
+        ("prod", "--context=prod --endpoints=c:3", "hunter2"),
+        ("prod", "--endpoints=c:3 --user=me --password=own", "own"),
     ],
 )
 def test_an_inherited_context_gives_its_password_only_to_its_servers(monkeypatch, exported, child_flags, password):
@@ -167,6 +169,13 @@ def test_an_inherited_context_gives_its_password_only_to_its_servers(monkeypatch
     settled("--context=prod").pass_context_on(["etcdctl"])
 
     assert settled(child_flags).flags.string("password") == password
+
+
+@pytest.mark.parametrize("name", ["prod", "dns"])
+@pytest.mark.parametrize("flags", ["--endpoints=c:3", "--endpoints=https://b.test:2,c:3", "--discovery-srv=y.test"])
+def test_an_exported_context_gives_no_secret_to_other_servers(name, flags):
+    with pytest.raises(Exit, match=f"pass --context={name} if they are of its cluster"):
+        settled(flags, CONTEXT=name)
 
 
 @pytest.mark.parametrize("name", ["COMMAND_TIMEOUT", "KEEPALIVE_TIME", "MAX_RECV_BYTES"])
