@@ -1,5 +1,6 @@
 """The commands of docs/deploy/production.md, typed on four machines, and what that page promises of the result."""
 
+import re
 import shutil
 
 import pytest
@@ -8,6 +9,7 @@ from tests.e2e.doctor.reports import only
 from tests.e2e.manual.machines import BACK_UP, CONNECT, MEMBERS, SECRETS, START, copy_secrets, follow, open_machines
 from tests.support.manual.page_blocks import shell_blocks
 from tests.support.patience import wait_until
+from tests.support.reference import REPOSITORY
 
 pytestmark = [pytest.mark.slow(order=4), pytest.mark.needs("namespaces", "ip", "curl", "openssl")]
 
@@ -28,6 +30,12 @@ def check_closed(own):
     )
     assert own.attempt(f"{ask_peer_port} --cert peer/member.crt --key peer/member.key")[0] == 0
     assert own.attempt(f"{ask_peer_port} --cert app/member.crt --key app/member.key")[0] != 0
+
+
+def check_metrics(own):
+    [targets] = re.findall(r"- targets: \[(.*)\]", (REPOSITORY / "docs/operate/monitoring.md").read_text())
+    for target in targets.split(", "):
+        assert "\netcd_server_has_leader " in own.type(f"{CURL} http://{target}/metrics")
 
 
 def renew_certificate(machines):
@@ -65,6 +73,7 @@ def test_from_nothing_to_a_closed_cluster_with_backups(tmp_path):
         own.type("openssl verify -x509_strict -CAfile ca.crt m1/member.crt")
         own.type(f"{AS_APP} put /app/greeting saved")
         check_closed(own)
+        check_metrics(own)
 
         follow(machines, BACK_UP)
         assert machines["m2"].type("etcdutl snapshot ls /var/lib/etcd-backup/*.db") == "/app/greeting\n"
