@@ -5,7 +5,7 @@
     commit          deletes the journal up to the mark: these changes are durable
     crash           undoes the rest of the journal: all since the last commit is lost, the consistent index too
 
-It replaces storage.backend.Backend, which a run of a few seconds would open hundreds of times. Unlike LMDB it never
+It replaces the real `Backend`, which a run of a few seconds would open hundreds of times. Unlike LMDB it never
 fails, reports no sizes, commits after a virtual delay instead of on a thread, and leaves no torn pages for LMDB to
 heal: a crash during a commit leaves the old state or the new one, as LMDB promises. A property test in tests/unit/sim
 compares the two, crashes included.

@@ -2,7 +2,7 @@
 
 from contextlib import closing
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.schema import buckets
 

@@ -31,7 +31,7 @@ from etcdkit.state.mvcc.answer import Answer, run_steps
 from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.validate import check_txn_request
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema.buckets import KEY
 from tests.model import requests
 from tests.model.mirror import Mirror

@@ -10,7 +10,7 @@ import time
 from typing import Final
 
 from etcdkit.base.log import Duration, log_info, log_warn
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.jobs.runner import JobError
 
 MEGABYTE: Final = 1024 * 1024

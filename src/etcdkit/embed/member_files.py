@@ -18,7 +18,7 @@ from etcdkit.server.datadir.act import prepare_store
 from etcdkit.server.datadir.plan import Plan
 from etcdkit.state.members import Member
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.commit_rules import urgent_bytes

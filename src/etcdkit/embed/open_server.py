@@ -48,7 +48,7 @@ from etcdkit.server.upgrade.steps import upgrade
 from etcdkit.server.upkeep.compaction_policy import Compactor, make_compactor
 from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.rescue_command import rescue_advice
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.peer import PeerIdentity, PeerNetwork, Receiver, Timeouts

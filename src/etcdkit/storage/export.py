@@ -30,9 +30,9 @@ from etcdkit.storage.backend.jobs.child_process import Parent, run_child
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.bolt.writer import BoltWriter
+from etcdkit.storage.files import start_writing
 from etcdkit.storage.maintenance_rules import check_snapshot, check_spool
 from etcdkit.storage.schema import buckets
-from etcdkit.storage.wal.files import start_writing
 
 # The member shares the cores with this process and has priority.
 NICENESS: Final = 5

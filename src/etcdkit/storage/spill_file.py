@@ -17,7 +17,7 @@ from typing import NamedTuple
 import google_crc32c
 
 from etcdkit.pb.raft_values import Entry
-from etcdkit.storage.wal.files import write_whole
+from etcdkit.storage.files import write_whole
 
 
 class Extent(NamedTuple):

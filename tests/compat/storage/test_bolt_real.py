@@ -18,7 +18,7 @@ from etcdkit.pb.auth_pb2 import User
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_values import ConfState
 from etcdkit.pb.rpc_pb2 import HashResponse
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta

@@ -29,7 +29,7 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import RequestV2
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.schema import meta

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 from tests.support.compat.both import Client
 from tests.support.harness import read_page

@@ -4,7 +4,7 @@ from contextlib import closing
 
 from etcdkit.server.bootstrap.force_new_cluster import force_new_cluster
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 
 
 def force_recovered(recovered, folder):

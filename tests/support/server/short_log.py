@@ -9,7 +9,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.snap import Snapshotter

@@ -19,7 +19,7 @@ from etcdkit.state.mvcc.txn_plan import read_all
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import InternalEncoder, Proposal
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 
 FIRST_REQUEST_ID = 0x94AE_0000_0000_0001
 MEMBER = Member(id=0xD46C, peer_urls=("http://127.0.0.1:2380",))

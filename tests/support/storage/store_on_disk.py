@@ -13,7 +13,7 @@ from etcdkit.state.mvcc.index import Index
 from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.txn_plan import TxnPlan
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 
 
 class Leases:

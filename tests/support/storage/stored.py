@@ -15,7 +15,7 @@ from etcdkit.server.datadir.offline import open_file
 from etcdkit.server.upgrade.add_checksums import add_checksums
 from etcdkit.server.upgrade.old_layout import has_checksums, mark_without_checksums
 from etcdkit.server.upgrade.old_store import open_environment
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import SCHEMA_KEY, checksum_of
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion

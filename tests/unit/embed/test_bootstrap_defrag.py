@@ -11,7 +11,7 @@ from etcdkit.embed.bootstrap_defrag import MEGABYTE, maybe_defragment
 from etcdkit.embed.member_files import open_backend
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema.buckets import AUTH
 from tests.support.server.running_server import make_config
 from tests.support.small_disk import MIB, small_disk

@@ -19,7 +19,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.members import Member
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema.buckets import AUTH
 from etcdkit.storage.wal import WalSnapshot
 from tests.support.exports import export_to_file

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 from sim.world.backend import Database, VirtualBackend

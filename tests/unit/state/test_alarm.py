@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.state.alarm import CORRUPT, NONE, NOSPACE, AlarmStore
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 
 

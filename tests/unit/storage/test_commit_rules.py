@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.commit_rules import urgent_bytes
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision

@@ -19,11 +19,11 @@ import pytest
 
 from etcdkit.base.disk.space import RESERVE_BYTES
 from etcdkit.storage import export
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.reader import BackendReader
+from etcdkit.storage.files import FREED_BYTES_MAX
 from etcdkit.storage.schema.buckets import KEY
-from etcdkit.storage.wal.files import FREED_BYTES_MAX
 from tests.support.exports import export_to_file, save_stream
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.small_disk import MIB, small_disk

@@ -30,7 +30,6 @@ Outside the plan
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final
 
 from etcdkit.base.host.memory_limit import UNLIMITED_BYTES
@@ -63,13 +62,13 @@ STANDBY_BYTES: Final = WAITING_LOGIN_BYTES + CHILD_BYTES + VALUE_CACHE_BYTES
 BURST_BYTES_MAX: Final = 352 << 20
 
 
-@dataclass(frozen=True, slots=True)
 class MemoryPlan:
-    """The sizes for one budget."""
+    """The sizes for one budget. It is no dataclass, because that import would slow the start of each child process."""
 
-    budget_bytes: int
-    catchup_factor: float = 1.0  # --snapshot-catchup-entries, as a multiple of its default
-    limit_bytes: int | None = None
+    def __init__(self, budget_bytes: int, catchup_factor: float = 1.0, limit_bytes: int | None = None) -> None:
+        self.budget_bytes: Final = budget_bytes
+        self.catchup_factor: Final = catchup_factor  # --snapshot-catchup-entries, as a multiple of its default
+        self.limit_bytes: Final = limit_bytes
 
     # -- inside the budget
 

@@ -145,7 +145,7 @@ def _become(command: Sequence[str], log: str, folder: str, *, is_small: bool) ->
 
 def _run_ours(command: Sequence[str], *, is_small: bool) -> int:
     from etcdkit.cli.etcd.main import run_command
-    from etcdkit.storage.wal import files
+    from etcdkit.storage import files
 
     if is_small:
         files.preallocate = reserve_nothing

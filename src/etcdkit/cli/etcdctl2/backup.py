@@ -47,11 +47,12 @@ from etcdkit.state.members.membership import MEMBERS_PREFIX, REMOVED_PREFIX
 from etcdkit.state.members.roster import Roster
 from etcdkit.state.request.proposal import CLUSTER_MEMBER_ATTR_SET, V2, decode_entry_data
 from etcdkit.state.v2store import V2Store
+from etcdkit.storage import files
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.snap import Snapshotter
-from etcdkit.storage.wal import Wal, WalSnapshot, files
+from etcdkit.storage.wal import Wal, WalSnapshot
 from etcdkit.storage.wal.reader import read_contents, valid_snapshot_entries
 from etcdkit.storage.wal.stored_entries import StoredEntries
 

@@ -19,9 +19,9 @@ from etcdkit.pb.raft_values import Snapshot
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.upgrade import old_layout
+from etcdkit.storage.files import make_directory
 from etcdkit.storage.snap.snapshotter import Snapshotter, parse_snap_name
 from etcdkit.storage.wal import Wal
-from etcdkit.storage.wal.files import make_directory
 
 CORRUPT_NAME: Final = "corrupt"
 # Ends the name of a file that was set aside on its own volume.

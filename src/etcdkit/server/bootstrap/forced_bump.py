@@ -21,11 +21,11 @@ from etcdkit.server.datadir.store_id import read_id_file
 from etcdkit.server.environment import Environment
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.state import build_state
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
+from etcdkit.storage.files import storage_errors
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import encode_revision
 from etcdkit.storage.wal import WalSnapshot
-from etcdkit.storage.wal.files import storage_errors
 from etcdkit.storage.wal.stored_entries import StoredEntries
 
 

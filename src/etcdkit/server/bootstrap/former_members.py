@@ -14,8 +14,8 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.state.members import Member
 from etcdkit.storage.bolt.rewrite import Source
+from etcdkit.storage.files import storage_errors
 from etcdkit.storage.schema import buckets
-from etcdkit.storage.wal.files import storage_errors
 
 
 @dataclass(frozen=True, slots=True)

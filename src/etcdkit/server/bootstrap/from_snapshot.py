@@ -45,12 +45,13 @@ from etcdkit.state.members.membership import MEMBERS_PREFIX
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.state.v2store.user_content import has_user_content
+from etcdkit.storage import files
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
 from etcdkit.storage.bolt.v2_trailer import read_trailer
 from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.snap import Snapshotter
-from etcdkit.storage.wal import Wal, WalSnapshot, files
+from etcdkit.storage.wal import Wal, WalSnapshot
 from etcdkit.storage.wal.directory import is_empty_mount
 
 if TYPE_CHECKING:

@@ -29,10 +29,10 @@ from etcdkit.state.members.membership import MEMBERS_PREFIX
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.event import EventHistory
 from etcdkit.storage.bolt.rewrite import TEMPORARY_SUFFIX
+from etcdkit.storage.files import storage_errors
 from etcdkit.storage.snap.snapshotter import snap_file_name
 from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.directory import FIRST_SEGMENT
-from etcdkit.storage.wal.files import storage_errors
 from etcdkit.storage.wal.reader import read_contents
 
 # In the log's directory, which may be a volume of its own.

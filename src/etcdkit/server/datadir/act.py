@@ -23,8 +23,8 @@ from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.bolt.import_bolt import build_version
+from etcdkit.storage.files import storage_errors
 from etcdkit.storage.snap import Snapshotter
-from etcdkit.storage.wal.files import storage_errors
 
 
 def check_unchanged(facts: Facts, *, with_log: bool) -> None:

@@ -28,11 +28,11 @@ from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.bolt.pages import BoltError, NotBolt
 from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.files import storage_errors
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import decode_revision
 from etcdkit.storage.snap.snapshotter import parse_snap_name, snap_db_file_name
 from etcdkit.storage.wal import WalSnapshot, valid_snapshot_entries
-from etcdkit.storage.wal.files import storage_errors
 from etcdkit.storage.wal.names import list_segments
 from etcdkit.storage.wal.reader import read_unlocked
 

@@ -19,7 +19,7 @@ from typing import Any, Final
 from etcdkit.base.disk.files import sync_directory, write_atomically
 from etcdkit.base.invariant import StorageError
 from etcdkit.state.members.roster import Roster
-from etcdkit.storage.wal.files import storage_errors
+from etcdkit.storage.files import storage_errors
 
 FILE_NAME: Final = "self-repair.json"
 # A disk that needs more is failing, and each repair costs a peer a copy of its store.

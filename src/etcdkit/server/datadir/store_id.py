@@ -13,7 +13,7 @@ import secrets
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.storage.wal.files import storage_errors
+from etcdkit.storage.files import storage_errors
 
 ID_DIGITS: Final = 32
 # Two random IDs agree in so many digits with a chance of 1 in 10^22. So a few flipped bits do not make another ID.

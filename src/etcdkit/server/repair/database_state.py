@@ -24,7 +24,7 @@ from etcdkit.server.datadir.store_id import IdFile
 from etcdkit.server.repair.revision_holes import RecordRuns
 from etcdkit.server.upgrade import old_layout
 from etcdkit.state.members.roster import Roster, read_roster
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import MIGRATED_KEY, MIGRATION_KEY
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.pages.page_file import PageFile, Roots

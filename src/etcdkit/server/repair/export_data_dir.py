@@ -36,10 +36,11 @@ from etcdkit.state.members.membership import VERSION_PATH
 from etcdkit.state.members.versions import behavior_of, parse_version
 from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
 from etcdkit.state.v2store import V2Store
+from etcdkit.storage import files
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.schema import buckets, records
 from etcdkit.storage.snap import Snapshotter
-from etcdkit.storage.wal import Wal, WalSnapshot, files
+from etcdkit.storage.wal import Wal, WalSnapshot
 from etcdkit.storage.wal.names import list_segments, select_segments
 from etcdkit.storage.wal.stored_entries import StoredEntries
 

@@ -19,7 +19,7 @@ from etcdkit.server.repair.database_state import ACCESS_CONTROL, DatabaseState
 from etcdkit.server.repair.log_remains import LogRemains
 from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.state.mvcc.key_value import key_of
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.salvage.walk import GapSet
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket

@@ -30,7 +30,7 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal, decode_entry_data
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.user_content import has_user_content
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 
 # Entries, and their bytes, between two commits: what was not committed yet is in memory.
 COMMIT_ENTRIES: Final = 5000

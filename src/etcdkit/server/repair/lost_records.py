@@ -23,7 +23,7 @@ from etcdkit.server.repair.log_replay import COMMIT_BYTES, OfflineApplier, find_
 from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import checksum_of
 from etcdkit.storage.backend.salvage.walk import Gap
 from etcdkit.storage.schema import buckets, meta

@@ -18,7 +18,7 @@ from etcdkit.server.repair.findings import Entries, RescueFinding
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database
 from etcdkit.server.repair.lost_records import Refill, refill
 from etcdkit.server.repair.member_remains import CandidateState, MemberRemains
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.salvage.walk import Gap
 from etcdkit.storage.schema import buckets
 

@@ -20,7 +20,7 @@ from etcdkit.server.datadir.facts import DatabaseFacts
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database_to_rewrite
 from etcdkit.state.request.proposal import decode_entry_data
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import replace_buckets

@@ -26,7 +26,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import is_same_id, read_id_file
 from etcdkit.storage.backend.pages.file_format import read_format
 from etcdkit.storage.backend.store_version import check_schema
-from etcdkit.storage.wal.files import make_directory, storage_errors
+from etcdkit.storage.files import make_directory, storage_errors
 
 _STORE: Final = "store"
 _DATA: Final = "data.mdb"

@@ -1,5 +1,1 @@
-"""The live key-value store: LMDB under a write buffer."""
-
-from etcdkit.storage.backend.backend import Backend
-
-__all__ = ["Backend"]
+"""The live key-value store: LMDB under a write buffer. Start reading at `backend.py`."""

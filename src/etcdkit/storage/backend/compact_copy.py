@@ -12,7 +12,6 @@ from __future__ import annotations
 import os
 import struct
 from collections.abc import Generator, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
 import lmdb
@@ -109,6 +108,8 @@ class CompactCopy:
 
 def _read_pieces(reader: BackendReader) -> Generator[bytes, None, None]:
     """Yield what LMDB writes. It can write only to a descriptor, and blocks meanwhile."""
+    from concurrent.futures import ThreadPoolExecutor  # it imports logging, which other jobs' children do without
+
     read_end, write_end = os.pipe()
     system.enlarge_pipe(write_end, 4 * PIECE_BYTES)  # the two threads then wake each other less often
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from etcdkit.base.host import system
 from etcdkit.storage.backend.store_version import StoreVersion
-from etcdkit.storage.wal.files import free_in_steps
+from etcdkit.storage.files import free_in_steps
 
 
 class StoreCleanup:

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import fcntl
 import os
-import secrets
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -43,9 +42,9 @@ from etcdkit.storage.backend.pages.slack import Slack
 from etcdkit.storage.backend.pages.wholeness import check_whole
 from etcdkit.storage.backend.prefetch import Prefetcher
 from etcdkit.storage.file_system import IS_LOCKED, lock_error, mapping_hint
+from etcdkit.storage.files import make_directory, preallocate, remove_in_steps, storage_errors
 from etcdkit.storage.maintenance_rules import check_copy
 from etcdkit.storage.schema import buckets
-from etcdkit.storage.wal.files import make_directory, preallocate, remove_in_steps, storage_errors
 
 SCHEMA_VERSION: Final = 2
 # Below a member's directory.
@@ -242,7 +241,7 @@ class StoreFolder:
 
     def begin_version(self) -> Path:
         """Return the path for a new version. It is never used again: LMDB must not open a path twice in a process."""
-        return self.directory / f"{self.path.name}.tmp.{secrets.token_hex(8)}"
+        return self.directory / f"{self.path.name}.tmp.{os.urandom(8).hex()}"
 
     def link_version(self, file: Path) -> Path:
         """Make an unfinished version of a received store, without a copy if possible. The caller verifies its records.

@@ -29,7 +29,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb import raft_pb2, snap_pb2
 from etcdkit.pb.raft_values import Snapshot
-from etcdkit.storage.wal import files
+from etcdkit.storage import files
 from etcdkit.storage.wal.record import WalSnapshot
 
 # One snapshot every 100,000 entries: enough between two scrapes of the metrics.

@@ -17,8 +17,8 @@ from typing import Final
 from etcdkit.base.disk.files import sync_name
 from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage import files
 from etcdkit.storage.file_system import lock_error
-from etcdkit.storage.wal import files
 from etcdkit.storage.wal.file_bytes import FileBytes, has_only_zeros
 from etcdkit.storage.wal.names import SegmentName
 

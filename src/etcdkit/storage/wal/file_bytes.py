@@ -12,7 +12,7 @@ from typing import Final
 
 from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.wal.files import storage_errors
+from etcdkit.storage.files import storage_errors
 
 # Large enough that system calls cost little, and small enough for the processor's cache.
 PIECE_BYTES: Final = 256 * 1024

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from etcdkit.base.disk.space import check_room, reserve_for
 from etcdkit.base.host import system
 from etcdkit.base.invariant import LogRefused, StorageError, TooNew
-from etcdkit.storage.wal import files
+from etcdkit.storage import files
 from etcdkit.storage.wal.file_bytes import FileBytes, Readable, read_pieces
 from etcdkit.storage.wal.names import SegmentName, check_sequence, list_segments, select_segments
 from etcdkit.storage.wal.record import (

@@ -32,7 +32,8 @@ from etcdkit.base.disk.space import RESERVE_BYTES_MIN, free_bytes, is_no_space
 from etcdkit.base.host import system
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.raft_values import Entry, HardState
-from etcdkit.storage.wal import files, reader
+from etcdkit.storage import files
+from etcdkit.storage.wal import reader
 from etcdkit.storage.wal.directory import FIRST_SEGMENT, SPARE_NAMES, create_directory, remove_segment
 from etcdkit.storage.wal.encoder import Cut, Encoder, WalBatch
 from etcdkit.storage.wal.names import SegmentName, list_segments, select_segments

@@ -30,8 +30,8 @@ from etcdkit.base.disk.file_digest import DIGEST_BYTES
 from etcdkit.base.disk.files import sync_directory
 from etcdkit.base.host import system
 from etcdkit.base.loop.tasks import run_on_thread
+from etcdkit.storage.files import FREED_BYTES_MAX, free_in_steps, start_writing
 from etcdkit.storage.maintenance_rules import check_copy
-from etcdkit.storage.wal.files import FREED_BYTES_MAX, free_in_steps, start_writing
 
 # Received bytes that may wait. They are joined for one write, and from 4 MiB on, each join would need fresh pages.
 WAITING_BYTES_MAX: Final = 2 << 20

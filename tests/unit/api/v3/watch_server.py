@@ -12,7 +12,7 @@ from etcdkit.base.host.memory_plan import MemoryPlan
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.watch.watchable_store import WatchableStore
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call
 from tests.support.transport.by_hand import MIB, fill

@@ -12,7 +12,7 @@ import time
 import pytest
 
 from etcdkit.base.host import socket_options, system
-from etcdkit.storage.wal.files import try_lock
+from etcdkit.storage.files import try_lock
 from etcdkit.transport.http2.choice import BINDING
 
 

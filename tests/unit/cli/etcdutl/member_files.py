@@ -8,7 +8,7 @@ from etcdkit.pb import etcdserver_pb2, raft_internal_pb2, rpc_pb2
 from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.v2store.requests import RequestV2
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.wal import Wal
 
 

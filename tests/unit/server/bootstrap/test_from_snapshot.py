@@ -18,7 +18,7 @@ from etcdkit.server.bootstrap.recover import Identity, check_backend, recover
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets, meta, records

@@ -17,7 +17,7 @@ from etcdkit.server.bootstrap.recover import Recovered, check_backend, commit_ap
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.members import Member as ClusterMember
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.wal import Wal
 from tests.support.event_loop import run
 from tests.support.server.forcing import force_recovered

@@ -16,7 +16,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.members import Member
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot

@@ -20,7 +20,7 @@ from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.txn_plan import read_request
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema.buckets import Bucket
 from tests.support.event_loop import run, until
 from tests.support.server.member_on_disk import MemberOnDisk, open_member

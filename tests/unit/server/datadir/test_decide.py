@@ -18,7 +18,7 @@ from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.refusal import Reason
 from etcdkit.server.repair.rescue import rescue
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from tests.support.server.members import SAME_MEMBER, follow, read_keys, serve, utl
 from tests.support.storage.stored import change_in_place, open_migrated, write_schema
 

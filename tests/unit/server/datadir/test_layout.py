@@ -9,7 +9,7 @@ import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.wal import Wal
 
 

@@ -21,7 +21,7 @@ from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.state.request import proposal as kinds
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from tests.support.event_loop import run, until
 from tests.support.storage.machine import open_machine
 from tests.unit.server.leases.doubles import View, make_primary

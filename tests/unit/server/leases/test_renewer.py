@@ -20,7 +20,7 @@ from etcdkit.server.leases.forwarding import LeaderIsHere, LeaseForwarding
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.server.leases.renewer import ForwardingRenewer
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
 from tests.support.event_loop import run, until

@@ -21,7 +21,7 @@ from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.state.apply.membership import apply_change
 from etcdkit.state.members import ClusterMembership, Member, MembershipChange
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from tests.unit.log_lines import Lines, logger_with
 
 SELF = 1

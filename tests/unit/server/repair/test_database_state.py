@@ -6,7 +6,7 @@ from pathlib import Path
 
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.database_state import DatabaseState, find_states
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.schema import buckets

@@ -16,7 +16,7 @@ from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members.roster import Roster
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.wal import Wal
 from tests.support.server.short_log import entry
 from tests.support.storage.stored import change_in_place, open_migrated, open_without_checksums

@@ -10,7 +10,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.state.alarm import NOSPACE, AlarmStore
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal import WalSnapshot, read_contents

@@ -9,7 +9,7 @@ from etcdkit.pb.raft_values import Entry, Snapshot
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, replay_v2
 from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members.roster import Roster
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from tests.support.server.short_log import entry
 from tests.support.storage.store_on_disk import index_of
 from tests.unit.server.repair.log_entries import add_member, v2

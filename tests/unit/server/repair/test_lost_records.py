@@ -11,7 +11,7 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id
 from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import checksum_of
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt

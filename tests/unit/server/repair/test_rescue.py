@@ -10,7 +10,7 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import rescue
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from tests.unit.cli.etcdutl.member_files import write_member
 
 

@@ -12,7 +12,7 @@ from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, HardState
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.storage_version import MigrationRefused, Version, detect_version, migrate
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.wal import Wal

@@ -23,7 +23,7 @@ from etcdkit.server.requests.quota import NEAR_BYTES, QUOTA_BYTES_DEFAULT, Quota
 from etcdkit.state.mvcc.txn_plan import read_all
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.size_estimate import LEASE_COST_BYTES, put_cost
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 
 PUT = PutRequest(key=b"k", value=bytes(1000))

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.server.snapshot.backend_jobs import wait_job
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.jobs.runner import JobError
 from tests.support.event_loop import run
 

@@ -9,7 +9,7 @@ import pytest
 
 from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.storage import maintenance_rules
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.offline import defragment_store
 from tests.support.event_loop import run, until
 from tests.support.server.member_on_disk import copy_files, open_member

@@ -27,7 +27,7 @@ from etcdkit.state.members.change import (
 )
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets, meta
 from tests.support.storage.machine import MEMBER, Machine, open_machine
 

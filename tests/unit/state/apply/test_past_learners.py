@@ -13,7 +13,7 @@ from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.state.members.change import add_change, promote_change, remove_change
 from etcdkit.state.members.roster import Roster, make_roster
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 
 LIMITS = (1, 2, 3)
 

@@ -10,7 +10,7 @@ from etcdkit.state.apply.state_machine import Preloaded, StateMachine
 from etcdkit.state.lease.lease import SORTED_AT_ONCE_MAX
 from etcdkit.state.members import Member
 from etcdkit.state.request import proposal as kinds
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.bolt.import_bolt import build_version
 from tests.support.exports import export_to_file
 from tests.support.storage.machine import MEMBER, Machine, open_machine

@@ -13,7 +13,7 @@ from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.auth.management import AuthManagement, NoPasswordUser, WiderPermissionStays
 from etcdkit.state.auth.records import AuthRecords
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 
 
 def test_passwords_are_hashes(tmp_path: Path) -> None:

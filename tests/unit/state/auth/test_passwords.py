@@ -15,7 +15,7 @@ from etcdkit.state.auth.jwt_tokens import JwtTokens
 from etcdkit.state.auth.tokens import SimpleTokens
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import AuthInfo
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 
 OLD, NEW = base64.b64encode(b"old hash"), base64.b64encode(b"new hash")
 PASSWORD = kinds.AUTH_USER_CHANGE_PASSWORD, pb.AuthUserChangePasswordRequest(name=b"ops", hashedPassword=NEW)

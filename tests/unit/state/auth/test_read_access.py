@@ -11,7 +11,7 @@ from etcdkit.state.auth.read_access import ReadAccess
 from etcdkit.state.auth.tokens import SimpleTokens
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import AuthInfo
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 
 ROOT = AuthInfo(b"root", 1)
 NEW_PASSWORD = pb.AuthUserChangePasswordRequest(name=b"u", hashedPassword=base64.b64encode(b"new"))

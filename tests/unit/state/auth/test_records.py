@@ -9,7 +9,7 @@ import pytest
 from etcdkit.base.errors import RoleNotFound, UserNotFound
 from etcdkit.pb import auth_pb2
 from etcdkit.state.auth.records import AuthRecords
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 
 

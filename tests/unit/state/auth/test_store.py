@@ -37,7 +37,7 @@ from etcdkit.state.auth.management import NoPasswordUser
 from etcdkit.state.auth.tokens import SimpleTokens
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 from tests.support.storage.machine import open_machine
 

@@ -15,7 +15,7 @@ from etcdkit.state.lease.lease import SORTED_AT_ONCE_MAX, Lease, attach_all, dec
 from etcdkit.state.lease.lessor import Lessor, NotPrimary, minimum_ttl_seconds
 from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 from tests.support.storage.store_on_disk import record_changes
 

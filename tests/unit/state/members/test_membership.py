@@ -21,7 +21,7 @@ from etcdkit.pb.raft_pb2 import ConfChange, ConfChangeAddNode
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.state.members.change import add_change, promote_change, remove_change, update_change
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 
 ONE = Member(id=0xA1, peer_urls=("http://a:1",))

@@ -11,7 +11,7 @@ from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest
 from etcdkit.state.mvcc.offline_hash import hash_records
 from etcdkit.state.mvcc.store import Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 
 

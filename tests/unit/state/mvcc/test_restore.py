@@ -10,7 +10,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
 from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema.buckets import KEY, META
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import encode_revision

@@ -20,7 +20,7 @@ from etcdkit.pb.rpc_pb2 import (
 )
 from etcdkit.state.mvcc.answer import ANSWER_BYTES_MAX, run_steps
 from etcdkit.state.mvcc.store import Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from tests.support.storage.store_on_disk import apply_txn, open_store, record_changes
 
 KEYS = 12

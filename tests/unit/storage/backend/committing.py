@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 
 
 def commit_by_polling(backend: Backend, now: float = 0.0) -> None:

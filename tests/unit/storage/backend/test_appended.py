@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.appended import FREED_PARTS
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.buffer import Table
 from etcdkit.storage.backend.commit import _COMMITTING
 from etcdkit.storage.schema.buckets import KEY, LEASE

@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdkit.base.invariant import InvariantError, StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.committer import CONGESTED_BYTES
 from etcdkit.storage.backend.long_keys import PREFIX
 from etcdkit.storage.schema import buckets, meta

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.bolt_cover import NOTICE, PAGE_BYTES, maybe_write_cover
 from etcdkit.storage.backend.pages.page_file import META_BYTES
 from etcdkit.storage.backend.store_version import StoreVersion

@@ -6,7 +6,7 @@ import inspect
 
 import pytest
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.bucket_store import BucketStore
 from sim.world.backend import VirtualBackend
 

@@ -9,7 +9,7 @@ from contextlib import closing
 import lmdb
 import pytest
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.compact_copy import CompactCopy, CopyUnavailable
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs.runner import JobError

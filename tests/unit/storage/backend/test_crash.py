@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.support.patience import PATIENCE_SECONDS
@@ -22,7 +22,7 @@ ROUNDS = 6
 # Each entry adds a revision, removes an old one and rewrites a counter. After each commit it says how far it is.
 WRITER = f"""
 import sys, time
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 
@@ -82,7 +82,7 @@ def test_index_and_effects_agree_after_every_kill(tmp_path: Path) -> None:
 FILLER = """
 import resource, sys
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 

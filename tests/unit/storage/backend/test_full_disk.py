@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.full_disk import explain_failure
 from etcdkit.storage.backend.offline import defragment_store
 from tests.support.small_disk import MIB, small_disk

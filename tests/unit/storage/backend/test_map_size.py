@@ -7,7 +7,8 @@ import sys
 
 import pytest
 
-from etcdkit.storage.backend import Backend, map_size
+from etcdkit.storage.backend import map_size
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema.buckets import KEY
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.support.patience import PATIENCE_SECONDS
@@ -16,7 +17,7 @@ MIB = 1 << 20
 USE_A_STORE = """
 import sys, time
 from pathlib import Path
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from tests.support.storage.stored import import_bolt
 folder = Path(sys.argv[1])
 backend = Backend.open(folder, map_size=1 << 40)

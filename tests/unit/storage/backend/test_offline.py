@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader, StoreSize, defragment_store
 from etcdkit.storage.schema import buckets
 

@@ -6,9 +6,9 @@ from contextlib import closing
 
 import pytest
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
+from etcdkit.storage.files import FREED_BYTES_MAX
 from etcdkit.storage.schema.buckets import LEASE
-from etcdkit.storage.wal.files import FREED_BYTES_MAX
 from tests.unit.storage.backend.jobs.defragmenting import poll_until
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells whether a file is open elsewhere")

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import InUse, StorageError, TooNew
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.salvage.walk import read_notes
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend, map_size
+from etcdkit.storage.backend import map_size
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets, meta

@@ -8,7 +8,8 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
-from etcdkit.storage.wal import Wal, WalSnapshot, files
+from etcdkit.storage import files
+from etcdkit.storage.wal import Wal, WalSnapshot
 from etcdkit.storage.wal.directory import FIRST_SEGMENT, create_directory
 from etcdkit.storage.wal.reader import read_contents
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.storage.wal.files import FREED_BYTES_MAX
+from etcdkit.storage.files import FREED_BYTES_MAX
 from etcdkit.transport.peer.snapshot_file import WAITING_BYTES_MAX, SnapshotFile
 from tests.support.patience import PATIENCE_SECONDS, until
 from tests.support.transport.members import run

@@ -23,7 +23,7 @@ from etcdkit.storage.backend.jobs.child_job import ChildJob, Steps
 from etcdkit.storage.backend.jobs.child_process import Child
 from etcdkit.storage.backend.jobs.runner import Host, JobError
 from etcdkit.storage.backend.worker import Worker
-from etcdkit.storage.wal.files import free_in_steps
+from etcdkit.storage.files import free_in_steps
 
 # The child may be so far ahead of the reader.
 STREAM_BUFFER_BYTES: Final = 1 << 20

@@ -12,7 +12,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.auth.tokens import SimpleTokens
 from etcdkit.state.request.auth_info import INVALID_TOKEN, NO_AUTH_INFO
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from tests.unit.api.v3.unary_call import UnaryCall
 
 

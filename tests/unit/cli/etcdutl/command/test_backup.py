@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.main import run
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.bolt.reader import BoltReader
 from tests.unit.cli.etcdutl.member_files import write_member
 

@@ -10,7 +10,7 @@ from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.command.check import text_of
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.server.repair.v2_content import V2Content
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from tests.unit.cli.etcdutl.member_files import write_member
 
 

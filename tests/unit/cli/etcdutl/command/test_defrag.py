@@ -10,7 +10,7 @@ import pytest
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.command.defrag import defragment
 from etcdkit.cli.etcdutl.database_file import PANICKED
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema import buckets
 
 pytestmark = pytest.mark.medium

@@ -7,7 +7,7 @@ from contextlib import closing, suppress
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.offline import defragment_store

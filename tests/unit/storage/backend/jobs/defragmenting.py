@@ -8,7 +8,7 @@ import signal
 import sys
 import time
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.schema.buckets import AUTH_USERS, KEY
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.support.patience import PATIENCE_SECONDS

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.committer import CONGESTED_BYTES
 from etcdkit.storage.backend.jobs import child_job, defragment_job
 from etcdkit.storage.backend.jobs.child_process import Child

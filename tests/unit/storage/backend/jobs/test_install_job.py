@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import InvariantError, StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.jobs.install_job import InstallJob
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.reader import BackendReader

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.hashing import HashJob
 from etcdkit.storage.backend.jobs import child_job
 from etcdkit.storage.backend.jobs.defragment_job import DefragmentJob

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.pages.file_format import read_format
 
 
@@ -16,7 +16,7 @@ def data_file(folder):
 
 
 def test_the_default_of_the_library_does_not_count(tmp_path):
-    program = "import sys; from etcdkit.storage.backend import Backend; Backend.open(sys.argv[1]).close()"
+    program = "import sys; from etcdkit.storage.backend.backend import Backend; Backend.open(sys.argv[1]).close()"
     environment = {**os.environ, "LMDB_DEFAULT_LIB_VERSION": "1"}
     subprocess.run([sys.executable, "-c", program, str(tmp_path)], env=environment, check=True)
 

@@ -10,7 +10,7 @@ import pytest
 
 from etcdkit.base.host import system
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.pages import page_check
 from etcdkit.storage.backend.pages.page_check import check_pages
 from etcdkit.storage.backend.pages.page_file import PageFile, kind_of, read_free_pages

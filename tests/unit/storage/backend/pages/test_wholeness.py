@@ -11,7 +11,7 @@ import lmdb
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.pages.wholeness import check_whole
 from etcdkit.storage.schema import buckets
 

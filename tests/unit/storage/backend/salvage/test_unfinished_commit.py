@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdkit.state.mvcc.key_value import encode_key_value
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.pages.page_file import PageFile
 from etcdkit.storage.backend.salvage.unfinished_commit import read_unfinished
 from etcdkit.storage.schema import buckets

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.wal import files
+from etcdkit.storage import files
 
 LOCK_AND_WAIT = """
 import fcntl, os, struct, sys
@@ -140,7 +140,7 @@ def test_a_purged_file_stays_whole_for_a_reader_below_an_overlay(tmp_path):
     content = os.urandom(2 * files.FREED_BYTES_MAX)
     (tmp_path / "upper/0.wal").write_bytes(content)
     mount = "mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work overlay merged || exit 77"
-    purge = "from etcdkit.storage.wal import files; assert files.purge_files('merged', '.wal', 0) == ['0.wal']"
+    purge = "from etcdkit.storage import files; assert files.purge_files('merged', '.wal', 0) == ['0.wal']"
     command = ["unshare", "--map-root-user", "--mount", "sh", "-c", f'{mount}; "$0" -c "$1"', sys.executable, purge]
 
     with (tmp_path / "upper/0.wal").open("rb") as reader:

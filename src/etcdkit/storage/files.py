@@ -1,4 +1,4 @@
-"""File operations for the WAL and the snapshot folder: locks, preallocation, atomic files, purging.
+"""File operations for the WAL, the store and snapshots: locks, preallocation, atomic files, purging.
 
 Every failure raises StorageError; nothing is retried or ignored.
 
