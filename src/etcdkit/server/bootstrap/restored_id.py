@@ -14,7 +14,6 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator
 from dataclasses import replace
-from functools import lru_cache
 from typing import Final
 
 from etcdkit.server.bootstrap.new_cluster import NewCluster
@@ -73,8 +72,9 @@ class DigestedSource:
     def _read_next(self) -> Iterator[list[Item]]:
         assert not self._is_within_bucket
         bucket, self._is_within_bucket = self._due.pop(0), True
+        heads: dict[int, bytes] = {}
         for items in self._source.iterate(buckets.NAMES[bucket]):
-            self._digest.update(_encode_items(bucket, items))
+            self._digest.update(_encode_items(bucket, items, heads))
             yield items
         self._is_within_bucket = False
 
@@ -84,18 +84,18 @@ def with_restored_id(planned: NewCluster, source: Source, v2store: V2Store) -> N
     return DigestedSource(planned, source, v2store).finish()
 
 
-def _encode_items(bucket: int, items: list[Item]) -> bytes:
+def _encode_items(bucket: int, items: list[Item], heads: dict[int, bytes]) -> bytes:
+    """`heads` is a cache for one bucket: sizes repeat, and formatting them would take most of an item's time."""
     parts: list[bytes] = []
     for key, value in items:
-        parts.append(_encode_head(bucket, len(key), len(value)))
+        sizes = len(key) << 32 | len(value)
+        head = heads.get(sizes)
+        if head is None:
+            head = heads[sizes] = b"%d %d %d " % (bucket, len(key), len(value))
+        parts.append(head)
         parts.append(key)
         parts.append(value)
     return b"".join(parts)
-
-
-@lru_cache(maxsize=4096)  # sizes repeat, and formatting them would take most of an item's time
-def _encode_head(bucket: int, key_bytes: int, value_bytes: int) -> bytes:
-    return b"%d %d %d " % (bucket, key_bytes, value_bytes)
 
 
 def _describe_v2(v2store: V2Store) -> Iterator[str]:
