@@ -38,6 +38,7 @@ NODE_BYTES: Final = 8
 META_BYTES: Final = 152
 PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)
 _MISSING: Final = b""
+_LEAF_NODE: Final = struct.Struct("<IHH")  # size of the value, flags, size of the key
 
 
 class Roots(NamedTuple):
@@ -168,8 +169,8 @@ def nodes_of(file: PageFile, page: bytes, used: set[int]) -> tuple[list[PageNode
     for offset in offsets:
         if offset + NODE_BYTES > len(page):
             continue
-        low, high, flags, key_bytes = struct.unpack_from("<HHHH", page, offset)
-        start, size = offset + NODE_BYTES + key_bytes, low | high << 16
+        size, flags, key_bytes = _LEAF_NODE.unpack_from(page, offset)
+        start = offset + NODE_BYTES + key_bytes
         key = page[offset + NODE_BYTES : start]
         value: bytes | None = page[start : start + size]
         if flags & BIG_DATA:

@@ -39,10 +39,11 @@ def read_verified(file: PageFile, roots: Roots, take: Take) -> Salvage:
     def take_intact(bucket: Bucket, key: bytes, value: bytes) -> None:
         stored = stored_item(key, value) if bucket in buckets.WITH_LONG_KEYS else (key, value)
         checklist = checklists[bucket]
-        if checklist.find_block(stored[0]) is None:
+        number = checklist.find_block(stored[0])
+        if number is None:
             checklist.unverified += 1
             take(bucket, key, value)
-        elif checklist.tick(*stored):
+        elif checklist.tick(number, *stored):
             take(bucket, key, value)
         else:
             reject(bucket, key, value)
@@ -90,11 +91,8 @@ class _Checklist:
         number = bisect_right(self._firsts, key) - 1
         return number if number >= 0 and self._blocks[number].covers(key) else None
 
-    def tick(self, key: bytes, value: bytes) -> bool:
-        """Return whether the record is on the list, and was not found before."""
-        number = self.find_block(key)
-        if number is None:
-            return False
+    def tick(self, number: int, key: bytes, value: bytes) -> bool:
+        """Return whether the record is on the list of its block, and was not found before."""
         checksums, keys, checksum = self._blocks[number].checksums, self._keys[number], checksum_of(key, value)
         at = -1
         while (at := checksums.find(checksum, at + 1)) >= 0:  # two records may have the same checksum
@@ -113,6 +111,9 @@ class _Checklist:
         after: bytes | None = None
         missing: list[bytes] = []
         for block, keys in zip(self._blocks, self._keys, strict=True):
+            if keys and not missing and None not in keys:
+                after = keys[-1]
+                continue
             for checksum, key in zip(split_checksums(block.checksums), keys, strict=True):
                 if key is None:
                     missing.append(checksum)
@@ -169,7 +170,7 @@ def _search_pages(file: PageFile, checklists: list[_Checklist], take: Take) -> N
             if value is None:
                 continue
             for checklist in checklists:
-                item = item_of(checklist.bucket, key, value)
+                item, block = item_of(checklist.bucket, key, value), checklist.find_block(key)
                 # A migration gives a checksum also to a record that is malformed.
-                if is_valid(checklist.bucket, *item) and checklist.tick(key, value):
+                if block is not None and is_valid(checklist.bucket, *item) and checklist.tick(block, key, value):
                     take(checklist.bucket, *item)

@@ -250,26 +250,26 @@ class _Walk:
             self._take_remains(bucket, page)
             return
         is_missing = bool(damaged)
-        for node in nodes:
-            is_sorted = self._last_key is None or node.key > self._last_key
-            if node.value is None or not is_sorted or not is_valid(bucket, *item_of(bucket, node.key, node.value)):
-                self._reject(bucket, node.key, node.value or b"")
+        for name, stored, _ in nodes:
+            is_sorted = self._last_key is None or name > self._last_key
+            key, value = item_of(bucket, name, stored or b"")
+            if stored is None or not is_sorted or not is_valid(bucket, key, value):
+                self._reject(bucket, name, stored or b"")
                 is_missing = True
                 continue
             if self._open_gap is not None:
-                self._found.gaps.append(Gap(bucket, self._open_gap.after, node.key))
+                self._found.gaps.append(Gap(bucket, self._open_gap.after, name))
                 self._open_gap = None
             if is_missing:
                 self._found.damaged_pages += 1
-                self._found.gaps.append(Gap(bucket, self._last_key, node.key))
+                self._found.gaps.append(Gap(bucket, self._last_key, name))
                 is_missing = False
-            self._last_key = node.key
-            self._give(bucket, node.key, node.value)
+            self._last_key = name
+            self._give(bucket, key, value)
         if is_missing:
             self._miss(bucket)
 
     def _give(self, bucket: Bucket, key: bytes, value: bytes) -> None:
-        key, value = item_of(bucket, key, value)
         if bucket == buckets.META and key in COMPACTED_KEYS:
             self._compacted = max(self._compacted, value)
         self._counts[bucket] += 1
