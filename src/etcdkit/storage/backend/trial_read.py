@@ -13,7 +13,8 @@ from pathlib import Path
 
 from etcdkit.storage.backend.compact_copy import CompactCopy, CopyUnavailable, verify_store
 from etcdkit.storage.backend.damage import StoreDamaged
-from etcdkit.storage.backend.jobs.child_process import EXIT_DAMAGED, child_environment, find_damage
+from etcdkit.storage.backend.jobs.child import child_environment, find_damage
+from etcdkit.storage.backend.jobs.child_process import EXIT_DAMAGED
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreVersion
 

@@ -11,10 +11,12 @@ finishedCompactRev     revision key: a compaction was finished
 from __future__ import annotations
 
 import json
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.pb.raft_values import ConfState
+
+if TYPE_CHECKING:  # it imports protobuf, which the member's child processes do without
+    from etcdkit.pb.raft_values import ConfState
 
 CONSISTENT_INDEX: Final = b"consistent_index"
 TERM: Final = b"term"

@@ -13,7 +13,7 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.server.upkeep import compaction_runner
-from etcdkit.storage.backend.jobs.child_process import Child
+from etcdkit.storage.backend.jobs.child import Child
 from etcdkit.storage.maintenance_rules import Task
 from tests.support.event_loop import run, until
 from tests.support.server.member_on_disk import open_member

@@ -18,7 +18,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.storage.backend import map_size
-from etcdkit.storage.backend.jobs.child_process import Child
+from etcdkit.storage.backend.jobs.child import Child
 from tests.support.event_loop import run
 from tests.support.server.member_on_disk import MemberOnDisk, open_member
 

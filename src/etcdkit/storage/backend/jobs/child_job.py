@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.jobs.child_process import Child
+from etcdkit.storage.backend.jobs.child import Child
 from etcdkit.storage.backend.jobs.runner import Host, JobError
 from etcdkit.storage.backend.worker import Worker
 

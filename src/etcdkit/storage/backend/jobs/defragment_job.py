@@ -22,8 +22,8 @@ from typing import Final, Protocol
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.backend.jobs.child import Child
 from etcdkit.storage.backend.jobs.child_job import ChildJob, Steps
-from etcdkit.storage.backend.jobs.child_process import Child
 from etcdkit.storage.backend.jobs.journal import Journal
 from etcdkit.storage.backend.jobs.runner import Host, JobError
 from etcdkit.storage.backend.reader import BackendReader

@@ -19,8 +19,8 @@ from typing import IO, Final
 
 from etcdkit.base.host import socket_options
 from etcdkit.base.invariant import InvariantError
+from etcdkit.storage.backend.jobs.child import Child
 from etcdkit.storage.backend.jobs.child_job import ChildJob, Steps
-from etcdkit.storage.backend.jobs.child_process import Child
 from etcdkit.storage.backend.jobs.runner import Host, JobError
 from etcdkit.storage.backend.worker import Worker
 from etcdkit.storage.files import free_in_steps

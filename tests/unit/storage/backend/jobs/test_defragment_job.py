@@ -16,7 +16,7 @@ import pytest
 from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.committer import CONGESTED_BYTES
 from etcdkit.storage.backend.jobs import child_job, defragment_job
-from etcdkit.storage.backend.jobs.child_process import Child
+from etcdkit.storage.backend.jobs.child import Child
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.bolt.import_bolt import build_version
 from etcdkit.storage.schema.buckets import KEY, LEASE
