@@ -33,6 +33,8 @@ _ESCAPES: Final = {
     character: _SHORT_ESCAPES.get(character) or f"\\u{ord(character):04x}"
     for character in "\u2028\u2029" + _SPECIAL_BYTES.decode()
 }
+# From this length on, a search for each special character is faster than one look at each byte.
+_LONG_TEXT: Final = 4096
 # A lone surrogate stands for a byte of invalid UTF-8.
 _SURROGATE: Final = re.compile(r"[\ud800-\udfff]")
 _TIME: Final = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)")
@@ -95,15 +97,22 @@ def encode_text(text: str) -> bytes:
 
 def encode_string(text: str) -> str:
     """Return `text` as a JSON string as Go writes it: HTML characters are escaped, and invalid UTF-8 is replaced."""
+    return _escape_specials(f'"{_escape_quotes(text)}"')
+
+
+def _escape_quotes(text: str) -> str:
     # The backslash comes first, because the other escapes contain one.
-    text = text.replace("\\", "\\\\").replace('"', '\\"')
-    # Nearly all text has nothing else to escape.
-    if text.isascii() and len(text.encode().translate(None, _SPECIAL_BYTES)) == len(text):
-        return f'"{text}"'
+    return text.replace("\\", "\\\\").replace('"', '\\"')
+
+
+def _escape_specials(text: str) -> str:
+    """Escape all but quotes and backslashes. These occur only inside strings, so `text` may be a whole document."""
+    if len(text) < _LONG_TEXT and text.isascii() and len(text.encode().translate(None, _SPECIAL_BYTES)) == len(text):
+        return text
     for character, escape in _ESCAPES.items():  # no work in Python for each character: there may be millions
         if character in text:
             text = text.replace(character, escape)
-    return '"' + (text if text.isascii() else _SURROGATE.sub(r"\\ufffd", text)) + '"'
+    return text if text.isascii() else _SURROGATE.sub(r"\\ufffd", text)
 
 
 def encode_time(unix_ns: int) -> str:
@@ -152,23 +161,37 @@ def encode_event(event: V2Event) -> str:
 def encode_view(view: NodeView, cut: int = 0) -> str:
     """Return a node without empty fields; only an empty value is kept. Keys lose their first `cut` characters."""
     parts: list[str] = []
+    _add_view(parts, view, cut)
+    return _escape_specials("".join(parts))
+
+
+def _add_view(parts: list[str], view: NodeView, cut: int) -> None:
+    parts.append("{")
+    first = len(parts)
     if len(view.key) > cut:
-        parts.append(f'"key":{encode_string(view.key[cut:])}')
+        parts.append(f',"key":"{_escape_quotes(view.key[cut:])}"')
     if view.value is not None:
-        parts.append(f'"value":{encode_string(view.value)}')
+        parts.append(f',"value":"{_escape_quotes(view.value)}"')
     if view.is_dir:
-        parts.append('"dir":true')
+        parts.append(',"dir":true')
     if view.expire_ns:
-        parts.append(f'"expiration":"{encode_time(view.expire_ns)}"')
+        parts.append(f',"expiration":"{encode_time(view.expire_ns)}"')
     if view.ttl:
-        parts.append(f'"ttl":{view.ttl}')
+        parts.append(f',"ttl":{view.ttl}')
     if view.nodes:
-        parts.append(f'"nodes":[{",".join([encode_view(node, cut) for node in view.nodes])}]')
+        separator = ',"nodes":['
+        for node in view.nodes:
+            parts.append(separator)
+            _add_view(parts, node, cut)
+            separator = ","
+        parts.append("]")
     if view.modified_index:
-        parts.append(f'"modifiedIndex":{view.modified_index}')
+        parts.append(f',"modifiedIndex":{view.modified_index}')
     if view.created_index:
-        parts.append(f'"createdIndex":{view.created_index}')
-    return "{" + ",".join(parts) + "}"
+        parts.append(f',"createdIndex":{view.created_index}')
+    if len(parts) > first:
+        parts[first] = parts[first][1:]  # no comma before the first field
+    parts.append("}")
 
 
 def _decode_node(data: dict[str, Any], parent: Node | None, depth: int) -> Node:
