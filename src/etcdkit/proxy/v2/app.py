@@ -48,6 +48,8 @@ HOP_FIELDS: Final = frozenset(
     }
 )
 FORWARDED_FOR: Final = b"x-forwarded-for"
+# The proxy has accepted the Origin. A member would judge it again, by its own --cors.
+NOT_FORWARDED: Final = HOP_FIELDS | {FORWARDED_FOR, b"content-length", b"origin"}
 # Response fields that this proxy sets itself. Browsers refuse duplicate CORS headers.
 OWN_FIELDS: Final = HOP_FIELDS | {
     b"date",
@@ -167,9 +169,7 @@ async def _wait_disconnect(receive: Receive) -> None:
 
 def _request_of(scope: Scope, body: bytes) -> ProxiedRequest:
     query = scope["query_string"]
-    # The proxy has accepted the Origin. A member would judge it again, by its own --cors.
-    dropped = HOP_FIELDS | {FORWARDED_FOR, b"content-length", b"origin"}
-    headers = [(name, value) for name, value in scope["headers"] if name not in dropped]
+    headers = [(name, value) for name, value in scope["headers"] if name not in NOT_FORWARDED]
     if scope["client"]:
         path = [value for name, value in scope["headers"] if name == FORWARDED_FOR]
         headers.append((FORWARDED_FOR, b", ".join([*path, scope["client"][0].encode()])))
@@ -181,8 +181,9 @@ async def _pass_back(answer: IncomingAnswer, send: Send) -> None:
     headers = [header for header in answer.head.fields if header[0] not in OWN_FIELDS]
     start: Message = {"type": "http.response.start", "status": answer.head.status, "headers": headers}
     await send(start)
-    # An empty piece sends the head at once: the first event of a watch may come hours later.
-    await send({"type": "http.response.body", "body": b"", "more_body": True})
+    if not answer.has_come:
+        # An empty piece sends the head at once: the first event of a watch may come hours later.
+        await send({"type": "http.response.body", "body": b"", "more_body": True})
     while piece := await answer.read():
         await send({"type": "http.response.body", "body": piece, "more_body": True})
     await send({"type": "http.response.body", "body": b""})

@@ -71,8 +71,9 @@ class Upstream:
         answer = IncomingAnswer(connection, read_seconds=self._timeouts.read, release=partial(self._idle.keep, url))
         try:
             connection.ask(request.head, answer, request.body)
-            async with asyncio.timeout(self._timeouts.write):
-                await connection.wait_writable()
+            if not connection.is_writable:
+                async with asyncio.timeout(self._timeouts.write):
+                    await connection.wait_writable()
             await answer.read()
         except BaseException:
             connection.close()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Callable
 from typing import Final
 
@@ -61,21 +61,25 @@ class IncomingAnswer:
         self._connection = connection
         self._read_seconds = read_seconds
         self._release = release
-        self._pieces: asyncio.Queue[bytes | Exception] = asyncio.Queue()
+        self._pieces: deque[bytes | Exception] = deque()
+        self._arrival: asyncio.Future[None] | None = None  # what `read` waits for
 
     @property
     def has_come(self) -> bool:
         """Whether `read` would return or raise at once."""
-        return not self._pieces.empty()
+        return len(self._pieces) > 0
 
     async def read(self) -> bytes:
         """Return nothing when the head has arrived; then each piece of the body; then nothing again."""
-        if self._pieces.empty():
+        if not self._pieces:
             self._connection.set_reading(True)
-            async with asyncio.timeout(self._read_seconds):
-                piece = await self._pieces.get()
-        else:
-            piece = self._pieces.get_nowait()
+            self._arrival = asyncio.get_running_loop().create_future()
+            if self._read_seconds is None:
+                await self._arrival
+            else:
+                async with asyncio.timeout(self._read_seconds):
+                    await self._arrival
+        piece = self._pieces.popleft()
         if isinstance(piece, Exception):
             raise piece
         return piece
@@ -92,14 +96,19 @@ class IncomingAnswer:
 
     def on_head(self, head: AnswerParser) -> None:
         self.head = head
-        self._pieces.put_nowait(b"")
+        self._add(b"")
 
     def on_body(self, data: bytes) -> None:
-        self._connection.set_reading(self._pieces.qsize() < PIECES_MAX)
-        self._pieces.put_nowait(data)
+        self._connection.set_reading(len(self._pieces) < PIECES_MAX)
+        self._add(data)
 
     def on_end(self) -> None:
-        self._pieces.put_nowait(b"")
+        self._add(b"")
 
     def on_lost(self, error: Exception) -> None:
-        self._pieces.put_nowait(HttpFailed(CUT_OFF_TEXT) if isinstance(error, EOFError) else error)
+        self._add(HttpFailed(CUT_OFF_TEXT) if isinstance(error, EOFError) else error)
+
+    def _add(self, piece: bytes | Exception) -> None:
+        self._pieces.append(piece)
+        if self._arrival is not None and not self._arrival.done():
+            self._arrival.set_result(None)

@@ -69,6 +69,11 @@ class ClientConnection(asyncio.Protocol):
         assert self._transport is not None
         self._transport.write(data)
 
+    @property
+    def is_writable(self) -> bool:
+        """Whether `wait_writable` would return at once."""
+        return self._writable.is_set()
+
     async def wait_writable(self) -> None:
         """Wait until most of the written data is sent, or the connection is lost."""
         await self._writable.wait()

@@ -25,6 +25,7 @@ class HttpAnswer(NamedTuple):
 def format_head(method: str, target: str, fields: Iterable[tuple[str, str]]) -> bytes:
     """Return the head of a request. Raise ValueError for a control character, which could add a field."""
     lines = [f"{method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in fields)]
-    if any(character in line for line in lines for character in "\r\n\0"):
+    text = "".join(lines)
+    if "\r" in text or "\n" in text or "\0" in text:
         raise ValueError(f"a control character in the head of a request: {lines}")
     return "\r\n".join([*lines, "", ""]).encode("utf-8", "surrogateescape")
