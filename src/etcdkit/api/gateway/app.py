@@ -254,6 +254,8 @@ async def _end_with(exchange: Exchange, error: EtcdError, *, is_started: bool, i
 
 async def _within(timeout: float | None, work: Awaitable[Result]) -> Result:
     try:
+        if timeout is None:
+            return await work
         async with asyncio.timeout(timeout):
             return await work
     except TimeoutError:

@@ -9,7 +9,8 @@ that has one gets 400 there, instead of being treated as a client without a user
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Final
 from urllib.parse import quote
 
@@ -66,7 +67,7 @@ class HttpMiddleware:
         if scope["type"] != "http":
             await self._inner(scope, receive, send)
             return
-        respond = _with_headers(send, self.guard.cors_headers(headers.get("origin", "")))
+        respond = partial(_send_with_headers, send, self.guard.cors_headers(headers.get("origin", "")))
         if scope["method"] == "OPTIONS":
             await respond({"type": "http.response.start", "status": 200, "headers": [(b"content-length", b"0")]})
             await respond({"type": "http.response.body", "body": b""})
@@ -84,13 +85,10 @@ class HttpMiddleware:
         return self._names_count()
 
 
-def _with_headers(send: Send, extra: list[tuple[bytes, bytes]]) -> Send:
-    async def respond(message: Message) -> None:
-        if message["type"] == "http.response.start":
-            message["headers"] = [*extra, *message.get("headers", ())]
-        await send(message)
-
-    return respond
+def _send_with_headers(send: Send, extra: list[tuple[bytes, bytes]], message: Message) -> Awaitable[None]:
+    if message["type"] == "http.response.start":
+        message["headers"] = [*extra, *message.get("headers", ())]
+    return send(message)
 
 
 def clean_path(path: str) -> str:

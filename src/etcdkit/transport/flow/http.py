@@ -6,7 +6,7 @@ in the state of its scope, and charges its responses to the `accounts`.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.transport.flow.budget import Budget
@@ -44,50 +44,28 @@ class HttpFlow:
         self._body_bytes_max = body_bytes_max
         self._find_send_position = find_send_position
         self._abort = abort
-        self._received_bytes = 0
-        self._sent_pieces = 0
-        self._is_receiving = False
+        self.received_bytes = 0
+        self.sent_pieces = 0
+        self.is_receiving = False
         self._running = 0
         self._buffered: Claim | None = None
 
     async def run(self, app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
         """Let `app` answer a request."""
-        announced_bytes = _find_length(scope)
-        received_bytes = 0
-        is_uploading = scope["type"] == "http"
-        upload: Claim | None = None
-
-        async def receive_granted() -> Message:
-            nonlocal received_bytes, is_uploading, upload
-            if is_uploading and upload is None and max(announced_bytes, received_bytes) > SMALL_BODY_BYTES:
-                size = min(announced_bytes or self._body_bytes_max, self._body_bytes_max)
-                upload = await wait_granted(self._choose_account(scope), REQUEST_COPIES * size)
-            self._is_receiving = is_uploading
-            message = await receive()
-            self._is_receiving = False
-            self._received_bytes += len(message.get("body", b""))
-            received_bytes += len(message.get("body", b""))
-            is_uploading = is_uploading and message.get("more_body", False)
-            return message
-
-        async def send_counted(message: Message) -> None:
-            nonlocal is_uploading
-            is_uploading = False
-            if upload is not None:
-                upload.release()
-            self._sent_pieces += 1
-            await send(message)
-
+        request = _ChargedRequest(self, scope, receive, send)
         self.may_stall = False
         self._running += 1
         self._update_registration()
         try:
-            await app(scope, receive_granted, send_counted)
+            await app(scope, request.receive, request.send)
         finally:
-            if upload is not None:
-                upload.release()
+            request.end_upload()
             self._running -= 1
             self._update_registration()
+
+    async def wait_for_upload(self, scope: Scope, announced_bytes: int) -> Claim:
+        size = min(announced_bytes or self._body_bytes_max, self._body_bytes_max)
+        return await wait_granted(self._choose_account(scope), REQUEST_COPIES * size)
 
     def _choose_account(self, scope: Scope) -> Account:
         if scope["path"].startswith("/v2/") and not self._budget.is_v2_closed():
@@ -118,24 +96,62 @@ class HttpFlow:
 
     def find_holders(self, pool: Pool) -> list[tuple[Holder, int]]:
         accounts = self.accounts
-        waiting = [accounts.uploads, accounts.anonymous] if self._is_receiving else []
+        waiting = [accounts.uploads, accounts.anonymous] if self.is_receiving else []
         if self.has_unsent_data() and not self.may_stall:
             waiting += [accounts.responses, accounts.lists, accounts.streams]
         return [(self, account.used_bytes) for account in waiting if account.pool is pool and account.used_bytes]
 
     @property
     def progress(self) -> int:
-        return hash((self._received_bytes // PROGRESS_BYTES, self._sent_pieces, self._find_send_position()))
+        return hash((self.received_bytes // PROGRESS_BYTES, self.sent_pieces, self._find_send_position()))
 
     def shed(self) -> None:
         """End the response so that the client sees that it is incomplete."""
         self._abort()
 
 
-async def run_charged(app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
+class _ChargedRequest:
+    """The `receive` and `send` of one request."""
+
+    def __init__(self, flow: HttpFlow, scope: Scope, receive: Receive, send: Send) -> None:
+        self._flow = flow
+        self._scope = scope
+        self._receive = receive
+        self._send = send
+        self._received_bytes = 0
+        self._is_uploading: bool = scope["type"] == "http"
+        self._upload: Claim | None = None
+
+    async def receive(self) -> Message:
+        flow = self._flow
+        if self._is_uploading and self._upload is None:
+            announced_bytes = _find_length(self._scope)
+            if max(announced_bytes, self._received_bytes) > SMALL_BODY_BYTES:
+                self._upload = await flow.wait_for_upload(self._scope, announced_bytes)
+        flow.is_receiving = self._is_uploading
+        message = await self._receive()
+        flow.is_receiving = False
+        size = len(message.get("body", b""))
+        flow.received_bytes += size
+        self._received_bytes += size
+        self._is_uploading = self._is_uploading and bool(message.get("more_body", False))
+        return message
+
+    def send(self, message: Message) -> Awaitable[None]:
+        self.end_upload()
+        self._flow.sent_pieces += 1
+        return self._send(message)
+
+    def end_upload(self) -> None:
+        self._is_uploading = False
+        if self._upload is not None:
+            self._upload.release()
+
+
+def run_charged(app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
     """Run `app`, with the scope's `HttpFlow` if it has one."""
     flow = find_flow(scope)
-    await (app(scope, receive, send) if flow is None else flow.run(app, scope, receive, send))
+    return app(scope, receive, send) if flow is None else flow.run(app, scope, receive, send)
 
 
 def find_flow(scope: Scope) -> HttpFlow | None:

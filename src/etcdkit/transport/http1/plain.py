@@ -2,8 +2,8 @@
 
     bytes read = one whole plain request  ->  HttpRequest  ->  PlainService of the path  ->  PlainReply  ->  one write
 
-All other requests go through http1.py and the application: a body in pieces or of unknown length, escapes in the path,
-two requests in one read, a long head, header fields that change what the connection does.
+All other requests go through server.py and the application: a body in pieces or of unknown length, escapes in the
+path, two requests in one read, a long head, header fields that change what the connection does.
 
 Clients send the same headers with each request, and many repeat whole requests. So parsed headers and requests are
 cached; the service may store its answer with a cached request.
@@ -117,6 +117,11 @@ class PlainReader:
         return HttpRequest(
             method=known.method, path=known.path, query=known.query, headers=known.headers, body=data[end:]
         )
+
+    def count_missing_bytes(self, data: bytes) -> int:
+        """Return the length of the body, if `data` is just a plain head that `read` has seen; else 0."""
+        head = self._heads.get(data) if len(data) <= _HEAD_BYTES_MAX else None
+        return 0 if head is None else head.body_bytes
 
     def _read_head(self, data: bytes) -> _Head | None:
         line = _FIRST_LINE.match(data)

@@ -16,8 +16,7 @@ Differences between uvicorn and Go's server that are corrected here
   * Lines of a head may end in LF alone, as a shell's `echo` writes them. Folded header lines stay refused.
   * Paths may contain bytes outside ASCII (request_line.py), unless the request came in one read with the previous one.
   * Everything written in one turn of the loop leaves in one write: a small response's body comes with its head.
-  * Responses have a Date. Header names are written as Go writes them: scripts grep for `X-Etcd-Index`.
-  * HTTP/1.0 has no chunks: a body of unknown length ends with the connection.
+  * The form of responses (response.py).
   * A client that has shut down only its sending side still gets its response. It counts as gone once there was nothing
     to send for a second: without a write, it looks the same as a client that has closed its socket.
 
@@ -34,16 +33,16 @@ from time import monotonic
 from typing import Any, Final, cast
 
 import httptools
-from starlette.types import Message, Receive, Scope, Send
 from uvicorn import Config
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol, RequestResponseCycle
 from uvicorn.server import ServerState
 
 from etcdkit.base.host import socket_options
 from etcdkit.transport.flow.budget import Budget
-from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
+from etcdkit.transport.flow.http import SMALL_BODY_BYTES, STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.gil import yield_to_threads
-from etcdkit.transport.http1.gathered import CHUNK_REST_KEY, GATHERED_BYTES_MAX, Gathered
+from etcdkit.transport.http1.deadline import Deadline
+from etcdkit.transport.http1.gathered import GATHERED_BYTES_MAX, Gathered
 from etcdkit.transport.http1.plain import (
     BODY_BYTES_MAX,
     BODY_TOO_LARGE_TEXT,
@@ -51,9 +50,9 @@ from etcdkit.transport.http1.plain import (
     PlainReader,
     PlainReply,
     PlainService,
-    http_date,
 )
 from etcdkit.transport.http1.request_line import is_escaped_well, mend_first_line
+from etcdkit.transport.http1.response import ResponseWriter
 
 HEAD_BYTES_MAX: Final = 64 * 1024
 HEAD_SECONDS_MAX: Final = 10.0
@@ -67,6 +66,8 @@ PARSE_SECONDS_MAX: Final = 0.0005
 KEEP_ALIVE_SECONDS: Final = 300
 # How long a client that has shut down its sending side may wait for the next part of its response.
 HALF_CLOSED_SECONDS: Final = 1.0
+# Python's clients send a head and its body in two writes. So long, a plain head waits for a small body.
+BODY_WAIT_SECONDS: Final = 0.05
 
 ANSWERS: Final = {
     400: b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 15\r\n\r\n400 Bad Request",
@@ -134,12 +135,12 @@ class HttpServer:
         self._state = ServerState()
         self.body_bytes_max = body_bytes_max
         self._plain = plain
-        self._plain_reader = PlainReader()
+        self.plain_reader = PlainReader()
         self.is_draining = False
 
     def make_front(self, others: Callable[[bytes], None]) -> PlainFront | None:
         """Return what answers the plain requests of a new connection; None if the application answers all."""
-        return None if self._plain is None else PlainFront(self._plain_reader, self._plain, others)
+        return None if self._plain is None else PlainFront(self.plain_reader, self._plain, others)
 
     def connection(self) -> GuardedHttp:
         """Return the protocol of a new connection."""
@@ -206,7 +207,9 @@ class GuardedHttp(HttpToolsProtocol):
         self._bytes_after_head = 0
         self._cut_off = False
         self._rest = b""  # bytes that were read but not parsed yet: for the loop's next turns
-        self._head_timer: asyncio.TimerHandle | None = None
+        self._held_head = b""  # see BODY_WAIT_SECONDS
+        self._wait_limit = Deadline(loop)  # for the rest of a head, the body of a held one, or the next request
+        self._is_head_timed = False
         self._must_repeat_head = False  # feed the head again, without its upgrade header
         self._is_half_closed = False
         self._must_close = False  # after the plain reply in progress
@@ -218,7 +221,6 @@ class GuardedHttp(HttpToolsProtocol):
         self._front = server.make_front(self.data_received)
         if self._front is not None:
             self.data_received = self._front.data_received  # type: ignore[method-assign]
-        self.app = self._answer
         self._let_lines_end_in_lf(True)
 
     def connection_made(self, transport: Any) -> None:
@@ -244,13 +246,11 @@ class GuardedHttp(HttpToolsProtocol):
         self._start_head_timer()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._stop_head_timer()
         if self._half_closed_timer is not None:
             self._half_closed_timer.cancel()
         self._rest = b""
         self._plain_reply.lose()
         self._release_buffered()
-        self._unset_keepalive_if_required()  # uvicorn leaves that timer running after a reset
         if self._running is not None:
             self.cycle = self._running  # else uvicorn tells only the last of several pipelined requests
         super().connection_lost(exc)
@@ -259,7 +259,7 @@ class GuardedHttp(HttpToolsProtocol):
     def _drop_references(self) -> None:
         """Break the reference cycles through this object: the garbage collector runs too rarely to free it."""
         self._cut_off = True
-        self.app = self._server.app
+        self._wait_limit.close()
         del self.parser
         self.pipeline.clear()
         if self._front is not None:
@@ -293,6 +293,8 @@ class GuardedHttp(HttpToolsProtocol):
         if self._plain_reply.is_open:
             self._wait_for_plain_reply(data)
             return
+        if self._held_head:
+            data, self._held_head = self._held_head + data, b""
         if self._is_between_requests and self._serve_plainly(data):
             return
         if self._rest:
@@ -312,14 +314,28 @@ class GuardedHttp(HttpToolsProtocol):
                 return
 
     def _serve_plainly(self, data: bytes) -> bool:
-        """Answer without the application, if no other response is in progress and the client reads what it is sent."""
+        """Answer without the application, if no other response is in progress and the client reads what it is sent.
+
+        Return whether `data` is taken: a head may also be held until its body comes.
+        """
         if self._front is None or self._rest or self.flow.write_paused or self._server.is_draining:
             return False
-        if self.cycle is not None and not self.cycle.response_complete or not self._front.serve(data):
+        if self.cycle is not None and not self.cycle.response_complete:
             return False
-        self._stop_head_timer()
-        self._unset_keepalive_if_required()
+        if self._front.serve(data):
+            self._stop_timers()
+        elif 0 < self._server.plain_reader.count_missing_bytes(data) <= SMALL_BODY_BYTES:
+            self._stop_timers()
+            self._held_head = data
+            self._wait_limit.set(BODY_WAIT_SECONDS, self._release_head)
+        else:
+            return False
         return True
+
+    def _release_head(self) -> None:
+        head, self._held_head = self._held_head, b""
+        if head:
+            self._feed(head)
 
     def leave_fast_path(self) -> None:
         """Let `data_received` decide how the next request is served."""
@@ -361,7 +377,7 @@ class GuardedHttp(HttpToolsProtocol):
 
     def is_busy(self, is_ignored: Callable[[bytes], bool]) -> bool:
         """See `HttpServer.is_busy`."""
-        if self.transport.get_write_buffer_size():
+        if self._held_head or self.transport.get_write_buffer_size():
             return True
         if self._plain_reply.is_open:
             return not self._plain_reply.is_streamed
@@ -371,6 +387,7 @@ class GuardedHttp(HttpToolsProtocol):
 
     def shutdown(self) -> None:
         """Close now, or after the response in progress."""
+        self._release_head()
         if self._plain_reply.is_open:
             self._must_close = True
             self._plain_reply.on_finished = self._after_plain_reply
@@ -402,12 +419,11 @@ class GuardedHttp(HttpToolsProtocol):
         if len(self.pipeline) > PIPELINED_MAX:
             return self._cut(413)
         if not self._in_head or self._head_bytes == 0:
-            self._stop_head_timer()
-        elif self._head_timer is None:
+            self._stop_timers()
+        elif not self._is_head_timed:
             self._start_head_timer()
 
     def _parse(self, piece: bytes) -> None:
-        self._unset_keepalive_if_required()
         while piece:
             try:
                 self.parser.feed_data(piece)
@@ -450,8 +466,6 @@ class GuardedHttp(HttpToolsProtocol):
         super().on_headers_complete()
         if self.cycle is not None:
             self.cycle.transport = self._out  # type: ignore[assignment]
-            if self.scope["http_version"] == "1.0":
-                self.cycle.chunked_encoding = False
 
     def on_body(self, body: bytes) -> None:
         self._body_bytes += len(body)
@@ -482,38 +496,29 @@ class GuardedHttp(HttpToolsProtocol):
 
     def _start_asgi_task(self, cycle: RequestResponseCycle, app: Any) -> None:
         self._running = cycle
-        super()._start_asgi_task(cycle, app)
+        super()._start_asgi_task(cycle, partial(self._answer, cycle))
 
-    async def _answer(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Run the application; add a Date to its response, and send no chunks to an HTTP/1.0 client."""
-
-        async def send_on(message: Message) -> None:
-            if message["type"] == "http.response.start":
-                message = {**message, "headers": [*message.get("headers", ()), (b"date", http_date())]}
-                if self._server.is_draining and not self.pipeline:
-                    message["headers"].append((b"connection", b"close"))
-                self._out.is_head_next = True
-            elif scope["http_version"] == "1.0":
-                if scope["method"] != "HEAD":
-                    self._out.write(message.get("body", b""))
-                # uvicorn would check the body against a Content-Length that may be missing. It still waits for slow
-                # clients.
-                message = {**message, "body": b""}
-            elif CHUNK_REST_KEY in message:
-                self._out.write_chunk_part(message["body"], message[CHUNK_REST_KEY])
-                message = {**message, "body": b""}
-            await send(message)
-
+    async def _answer(self, cycle: RequestResponseCycle, scope: Any, receive: Any, send: Any) -> None:
+        """Run the application, with our own `send`."""
+        writer = ResponseWriter(cycle, self._out, self._is_last_response)
         try:
-            await run_charged(self._server.app, scope, receive, send_on)
+            await run_charged(self._server.app, scope, receive, writer.send)
         except asyncio.CancelledError:
             if not self.transport.is_closing():  # Else the program ends, and uvicorn would log a traceback.
                 raise
 
+    def _is_last_response(self) -> bool:
+        return self._server.is_draining and not self.pipeline
+
     def on_response_complete(self) -> None:
         self._running = None
         self._out.flush()
-        super().on_response_complete()
+        if self.pipeline:
+            super().on_response_complete()
+        elif not self.transport.is_closing():
+            self.flow.resume_reading()
+            if not self._is_head_timed:
+                self._wait_limit.set(KEEP_ALIVE_SECONDS, self._out.close)
         if self._is_half_closed and self.cycle.response_complete:
             self._out.close()
 
@@ -529,10 +534,9 @@ class GuardedHttp(HttpToolsProtocol):
         self._out.close()
 
     def _start_head_timer(self) -> None:
-        self._stop_head_timer()
-        self._head_timer = self.loop.call_later(HEAD_SECONDS_MAX, self._cut, 408)
+        self._is_head_timed = True
+        self._wait_limit.set(HEAD_SECONDS_MAX, partial(self._cut, 408))
 
-    def _stop_head_timer(self) -> None:
-        if self._head_timer is not None:
-            self._head_timer.cancel()
-            self._head_timer = None
+    def _stop_timers(self) -> None:
+        self._is_head_timed = False
+        self._wait_limit.clear()

@@ -40,7 +40,11 @@ class Clock:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
+        self._now = 0.0
         self._timers: list[tuple[float, asyncio.Handle]] = []
+
+    def time(self) -> float:
+        return self._now
 
     def call_soon(self, callback: Callable[..., object], *arguments: Any) -> asyncio.Handle:
         return self._loop.call_soon(callback, *arguments)
@@ -50,15 +54,16 @@ class Clock:
 
     def call_later(self, delay: float, callback: Callable[..., object], *arguments: Any) -> asyncio.Handle:
         handle = asyncio.Handle(callback, arguments, self._loop)
-        self._timers.append((delay, handle))
+        self._timers.append((self._now + delay, handle))
         return handle
 
     def let_pass(self, seconds: float) -> None:
         """Run the timers that are due by then."""
-        due = [handle for delay, handle in self._timers if delay <= seconds and not handle.cancelled()]
-        for handle in due:
-            handle._run()
-            handle.cancel()
+        self._now += seconds
+        for at, handle in self._timers:  # also those that are added meanwhile
+            if at <= self._now and not handle.cancelled():
+                handle._run()
+                handle.cancel()
 
 
 async def echo(scope: Scope, receive: Receive, send: Send) -> None:

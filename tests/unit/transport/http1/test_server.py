@@ -9,7 +9,13 @@ from typing import Any
 import pytest
 from starlette.types import Receive, Scope, Send
 
-from etcdkit.transport.http1.server import HALF_CLOSED_SECONDS, HEAD_SECONDS_MAX, GuardedHttp, HttpServer
+from etcdkit.transport.http1.server import (
+    HALF_CLOSED_SECONDS,
+    HEAD_SECONDS_MAX,
+    KEEP_ALIVE_SECONDS,
+    GuardedHttp,
+    HttpServer,
+)
 from tests.unit.transport.http1.in_memory import Clock, Line, echo, settle
 
 BODY = b'{"key":"YQ=="}'
@@ -251,6 +257,47 @@ def test_a_request_that_costs_too_much_is_refused(name: str) -> None:
         assert line.written[0].startswith(b"HTTP/1.1 " + status)
 
     connected(test)
+
+
+def test_a_connection_is_closed_when_it_was_idle_for_long() -> None:
+    async def test(connection, line, clock):
+        for _ in range(3):
+            connection.data_received(post())
+            await settle()
+            clock.let_pass(KEEP_ALIVE_SECONDS - 1)
+            assert not line.is_closed
+        clock.let_pass(1)
+        assert line.is_closed and b"408" not in line.written[-1][:12]
+
+    connected(test)
+
+
+def test_a_later_head_has_no_more_time_than_the_first() -> None:
+    async def test(connection, line, clock):
+        connection.data_received(post())
+        await settle()
+        clock.let_pass(HEAD_SECONDS_MAX)
+        connection.data_received(b"GET / HT")
+        clock.let_pass(HEAD_SECONDS_MAX)
+        assert line.written[-1].startswith(b"HTTP/1.1 408 ")
+
+    connected(test)
+
+
+@pytest.mark.parametrize(
+    "header", [(b"a", b"1\r\nb: 2"), (b"a: 1\r\nb", b"2"), (b"content-length", b"3"), (b"content-length", b"5")]
+)
+def test_a_response_that_would_break_the_framing_ends_the_connection(header) -> None:
+    async def app(scope, receive, send):
+        await send({"type": "http.response.start", "status": 200, "headers": [header]})
+        await send({"type": "http.response.body", "body": b"four"})
+
+    async def test(connection, line, clock):
+        connection.data_received(post())
+        await settle()
+        assert line.is_closed and b"b: 2" not in b"".join(line.written).lower()
+
+    connected(test, app)
 
 
 def test_a_head_that_does_not_end_is_cut() -> None:

@@ -6,7 +6,13 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from etcdkit.transport.http1.plain import HttpRequest, PlainReply
-from etcdkit.transport.http1.server import HALF_CLOSED_SECONDS, HEAD_BYTES_MAX, GuardedHttp, HttpServer
+from etcdkit.transport.http1.server import (
+    BODY_WAIT_SECONDS,
+    HALF_CLOSED_SECONDS,
+    HEAD_BYTES_MAX,
+    GuardedHttp,
+    HttpServer,
+)
 from tests.support.patience import PATIENCE_SECONDS
 from tests.unit.transport.http1.in_memory import Clock, Line, echo, settle
 
@@ -72,6 +78,49 @@ def test_both_ways_take_turns_on_one_connection() -> None:
             await settle()
 
         assert bodies(line) == [b"plain", b"", b"plain", b""]
+
+    connected(test)
+
+
+def put_head(path: str) -> bytes:
+    return f"PUT {path} HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n".encode()
+
+
+def test_a_body_that_follows_its_head_is_served_as_if_they_came_together() -> None:
+    async def test(connection, line, clock, service):
+        for path, pieces in (("/now", [b"body"]), ("/echo", [b"body"]), ("/echo", [b"pa", b"rt"]), ("/now", [b"body"])):
+            for piece in (put_head(path), *pieces):
+                connection.data_received(piece)
+            await settle()
+
+        assert bodies(line) == [b"plain", b"body", b"part", b"plain"]
+
+    connected(test)
+
+
+def test_a_head_whose_body_is_late_goes_to_the_application() -> None:
+    async def test(connection, line, clock, service):
+        connection.data_received(put_head("/now"))
+        clock.let_pass(BODY_WAIT_SECONDS)
+        connection.data_received(b"late")
+        await settle()
+
+        assert bodies(line) == [b"late"]
+
+    connected(test)
+
+
+def test_a_shutdown_waits_for_the_body_of_a_head() -> None:
+    async def test(connection, line, clock, service):
+        line.get_write_buffer_size = lambda: 0
+        connection.data_received(put_head("/echo"))
+        assert connection.is_busy(lambda target: False)
+        connection.shutdown()
+        assert not line.is_closed
+        connection.data_received(b"body")
+        await settle()
+
+        assert bodies(line) == [b"body"] and line.is_closed
 
     connected(test)
 
