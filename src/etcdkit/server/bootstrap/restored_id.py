@@ -50,11 +50,11 @@ class DigestedSource:
 
     def iterate(self, bucket: bytes) -> Iterator[list[Item]]:
         """The caller must read a bucket to its end."""
-        while self._due and buckets.NAMES[self._due[0]] < bucket:
+        if all(buckets.NAMES[due] != bucket for due in self._due):  # such as `meta`, which is read before the copy
+            return self._source.iterate(bucket)
+        while buckets.NAMES[self._due[0]] != bucket:
             self._pass_next()
-        if self._due and buckets.NAMES[self._due[0]] == bucket:
-            return self._read_next()
-        return self._source.iterate(bucket)
+        return self._read_next()
 
     def finish(self) -> NewCluster:
         """Read what was left out; return the cluster with the ID for this content."""

@@ -2,6 +2,7 @@
 
 import pytest
 
+from etcdkit.server.bootstrap.from_snapshot import write_database
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.bootstrap.restored_id import DigestedSource, with_restored_id
 from etcdkit.server.bootstrap.revision_bump import RaisedSource
@@ -15,10 +16,17 @@ FIRST, SECOND = (encode_revision(2, 0), b"first"), (encode_revision(3, 0), b"sec
 class Content:
     """Each bucket is a list of pages."""
 
+    page_bytes = 4096
+
     def __init__(self, **buckets):
         self._buckets = {"key": [[FIRST, SECOND]], **buckets}
+        self.passes = []
+
+    def bucket_names(self):
+        return [name.encode() for name in self._buckets]
 
     def iterate(self, bucket):
+        self.passes.append(bucket)
         return iter(self._buckets.get(bucket.decode(), []))
 
 
@@ -69,6 +77,16 @@ def test_the_id_is_that_of_every_release_whichever_buckets_are_copied(copied):
     for name in copied:
         assert list(digested.iterate(name.encode())) == list(content.iterate(name.encode()))
     assert digested.finish().cluster_id == 0x2AA42E0221AC45FC
+
+
+def test_the_copy_and_the_id_share_one_pass(tmp_path):
+    content, planned = Content(), plan_new_cluster(URLS, "a", "token")
+    digested = DigestedSource(planned, content, V2Store())
+
+    write_database(digested, tmp_path / "db", planned)
+
+    assert digested.finish().cluster_id == id_of(Content())
+    assert content.passes.count(b"key") == 1
 
 
 def test_pages_the_old_cluster_and_the_own_name_do_not_count():
