@@ -116,6 +116,22 @@ def test_a_client_without_a_login_gets_no_v2_keys_that_need_one(member, tmp_path
     assert LARGE.encode() in backup.read_bytes()
 
 
+def test_backups_that_lack_the_v2_keys_do_not_remove_the_last_that_has_them(member, tmp_path):
+    folder = tmp_path / "folder"
+    fill(member)
+    for _ in range(2):
+        assert save(member, folder, "--keep=2").returncode == 0
+    whole = list_archives(folder)[-1]
+    enable_v2_authentication(member)
+
+    for _ in range(2):
+        assert save(member, folder, "--keep=1").returncode == 1
+        assert list_archives(folder)[:-1] == [whole]
+
+    assert save(member, folder, "--keep=1", "--allow-missing-v2").returncode == 0
+    assert len(list_archives(folder)) == 1
+
+
 def test_the_v2_index_does_not_go_back(member, tmp_path):
     fill(member)
     assert save(member, tmp_path / "backup").returncode == 0

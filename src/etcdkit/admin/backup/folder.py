@@ -128,11 +128,13 @@ class BackupFolder:
             system.fsync(self._descriptor)
         return archive
 
-    def remove_outdated(self, retention: Retention, log: AdminLog) -> None:
-        """Remove what the policy does not keep, unless it waits for --after-save. Raise AdminError."""
+    def remove_outdated(self, retention: Retention, log: AdminLog, *, spared: Archive | None = None) -> None:
+        """Remove what the policy does not keep, unless it is `spared` or waits for --after-save. Raise AdminError."""
         self.confirm()
         with reported(self.path):
             for archive in filterfalse(is_pending, retention.list_outdated(self.histories(), time.time())):
+                if archive == spared:
+                    continue
                 archive.path.unlink(missing_ok=True)
                 log.info(f"Removed {archive.path}")
 

@@ -165,11 +165,20 @@ class Saver:
                 self.failed.add(AFTER_SAVE)
                 # One old archive that the program always refuses must not fill the disk with all later ones.
                 if self._may_remove and not is_pending(newest):
-                    self.folder.remove_outdated(self.settings.retention, self.log)
+                    self._remove_outdated()
                 raise
             if self._may_remove:
-                self.folder.remove_outdated(self.settings.retention, self.log)
+                self._remove_outdated()
         self._write_metrics()
+
+    def _remove_outdated(self) -> None:
+        """Archives that lack the v2 keys must not push out the last one that has them. Raise AdminError."""
+        spared = None
+        if V2_KEYS in self.failed:
+            with reported(self.folder.path):
+                newest_first = reversed(self.folder.archives())
+                spared = next((each for each in newest_first if each.is_full and has_trailer(each.path)), None)
+        self.folder.remove_outdated(self.settings.retention, self.log, spared=spared)
 
     def poll(self) -> None:
         """`finish` for a program that goes on after a failure."""
