@@ -33,7 +33,7 @@ passwordSecret: ""  # with the key password
 networkPolicy: {enabled: false, clients: []}
 open: false  # accepts that any pod can read and write all keys
 
-backup: {claim: "", every: 6h, keep: 28}
+backup: {claim: "", every: 6h, keep: 28, allowMissingV2: false}
 prometheus: {monitor: false, alerts: false, labels: {}}
 
 # For a restore: new pods mount their volumes, but run no member.

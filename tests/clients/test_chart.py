@@ -388,3 +388,12 @@ def test_a_release_that_gives_its_state_needs_no_access_to_kubernetes(state):
 
     assert "etcd-state" not in yaml.dump(objects)
     assert pod["automountServiceAccountToken"] is False and "startupProbe" not in pod["containers"][0]
+
+
+@pytest.mark.parametrize("allows", [False, True])
+def test_the_backup_can_accept_missing_v2_keys(allows):
+    objects = render({"open": True, "backup": {"claim": "archives", "allowMissingV2": allows}}, release="cart")
+    script = pod_of(objects["Deployment/cart-etcd-backup"])["containers"][0]["command"][-1]
+    command = script.replace("\\\n", "").splitlines()[-1].split()
+    assert command[:4] == ["exec", "etcdctl", "snapshot", "save"]
+    assert ("--allow-missing-v2" in command) == allows

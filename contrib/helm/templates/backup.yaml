@@ -34,6 +34,9 @@ spec:
               export ETCDCTL_USER="root:$password"
               {{- end }}
               exec etcdctl snapshot save --every={{ .Values.backup.every }} --keep={{ int .Values.backup.keep }} \
+                {{- if .Values.backup.allowMissingV2 }}
+                --allow-missing-v2 \
+                {{- end }}
                 --metrics-file=/tmp/metrics/backup.txt /data/{{ $name }}
           resources:
             requests: {cpu: 50m, memory: 128Mi}
