@@ -69,6 +69,12 @@ def enable_v3_authentication(member):
         assert run(ours_binary("etcdctl"), f"--endpoints={member.endpoint}", *words.split()).returncode == 0
 
 
+def without_v2_api(member, folder):
+    member.kill()
+    flags = ["--enable-v2=false"]
+    return start_etcd(folder, binary=ours_binary("etcd"), data_dir=folder / "default.etcd", flags=flags)
+
+
 def read_v3(member):
     with patient_client([member.endpoint]) as client:
         return client.kv.get(b"v3").kvs[0].value
@@ -114,6 +120,34 @@ def test_a_client_without_a_login_gets_no_v2_keys_that_need_one(member, tmp_path
     assert ask(member, "DELETE", "auth/enable", user="root:pw")[0] == 200
     assert save(member, backup).returncode == 0
     assert LARGE.encode() in backup.read_bytes()
+
+
+def test_the_snapshot_itself_shows_that_its_v2_keys_are_withheld(member, tmp_path):
+    """So it does not matter whether the endpoint answers questions about v2."""
+    fill(member)
+    enable_v2_authentication(member)
+    assert save(member, tmp_path / "file", "--allow-missing-v2").returncode == 0
+    with restored(tmp_path, tmp_path / "file") as new:
+        assert read_v3(new) == b"kept" and ask(new, "GET", "keys/net/config")[0] == 404
+
+    with without_v2_api(member, tmp_path) as closed:
+        for words in ([tmp_path / "file"], [tmp_path / "folder", "--keep=1"]):
+            refused = save(closed, *words)
+            assert refused.returncode == 1 and "has keys of the v2 API" in refused.stderr
+
+
+def test_the_archiver_accepts_v2_keys_that_no_client_can_change(member, tmp_path):
+    folder = tmp_path / "folder"
+    fill(member)
+    with without_v2_api(member, tmp_path) as closed:
+        archiver = Archiver(closed.endpoint, folder, ["--incremental", "--every=200ms"])
+        try:
+            wait_until(lambda: len(list_archives(folder)) > 2, ignoring=FileNotFoundError)
+        finally:
+            archiver.process.kill()
+            archiver.process.join()
+    assert "v2 API" not in archiver.printed
+    assert LARGE.encode() in list_archives(folder)[0].path.read_bytes()
 
 
 def test_backups_that_lack_the_v2_keys_do_not_remove_the_last_that_has_them(member, tmp_path):

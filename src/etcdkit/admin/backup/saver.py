@@ -232,8 +232,7 @@ class Saver:
 
     def check_v2_keys(self, part: Path, endpoint: str, backup: str) -> None:
         """Note a failure if the member has v2 keys, and the archive does not. Raise OSError."""
-        is_fine = self.settings.allow_missing_v2 or has_trailer(part)
-        missing = None if is_fine else find_missing_v2(self.access, endpoint, backup)
+        missing = None if self.settings.allow_missing_v2 else find_missing_v2(self.access, endpoint, part, backup)
         if missing is None or not missing.is_certain:
             self.failed.discard(V2_KEYS)
             if missing is not None:

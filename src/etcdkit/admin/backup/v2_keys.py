@@ -1,7 +1,8 @@
 """Finds out whether a backup lacks keys or users of the v2 API.
 
-Only an etcdkit member puts them into its snapshots, and no incremental archive has them. An etcdkit member tells in a
-metric whether it has any. Upstream, and etcdkit 1.x, must be asked through the v2 API:
+Only an etcdkit member puts them into its snapshots, or marks there that it withholds them. No incremental archive has
+them, which matters only while the member serves the v2 API. An etcdkit member tells in a metric whether it has any.
+Upstream, and etcdkit 1.x, must be asked through the v2 API:
 
     /v2/auth/enable    If authentication is on, there are users. A 401 proves nothing: v3 authentication gives it, too.
     /v2/keys/          lists all keys and directories of the top level, except the hidden ones (`_name`)
@@ -13,6 +14,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from http import HTTPStatus
+from pathlib import Path
 from time import monotonic
 from typing import Final, NamedTuple
 from urllib.parse import quote
@@ -20,6 +22,7 @@ from urllib.parse import quote
 from etcdkit.admin.access import ClusterAccess
 from etcdkit.admin.http import NoResponse
 from etcdkit.admin.member_metrics import fetch_page, parse_metrics
+from etcdkit.storage.bolt.v2_trailer import has_trailer, lacks_withheld_store
 from etcdkit.transport.http1.request_head import HttpAnswer
 
 # The v3 data is saved already, so the questions must not delay the command for long.
@@ -39,10 +42,13 @@ class MissingV2(NamedTuple):
     is_certain: bool
 
 
-def find_missing_v2(access: ClusterAccess, endpoint: str, backup: str) -> MissingV2 | None:
-    """Return what to report about a `backup` without v2 keys; None if the member shows no sign of any."""
+def find_missing_v2(access: ClusterAccess, endpoint: str, path: Path, backup: str) -> MissingV2 | None:
+    """Return what to report about the `backup` at `path`; None without a sign that it lacks v2 keys. Raise OSError."""
+    if has_trailer(path):
+        return None
+    is_withheld = lacks_withheld_store(path)
     try:
-        has_content = _Member(access, endpoint).has_content()
+        has_content = is_withheld or _Member(access, endpoint).has_content()
     except (NoResponse, OSError, ValueError, LookupError, TypeError, AttributeError):
         return None  # A proxy, or another program that is no v2 API.
     if has_content is False:
@@ -64,12 +70,12 @@ class _Member:
         self._context = access.ssl_context()
 
     def has_content(self) -> bool | None:
-        """Return whether it has v2 keys or v2 authentication; None if that cannot be known."""
-        if in_use := parse_metrics(self._get("/metrics").body).get(IN_USE_METRIC):
-            return any(in_use.values())
+        """Return whether it serves v2 keys or has v2 authentication; None if that cannot be known."""
         listing = self._get(KEYS_PATH)
         if listing.status == HTTPStatus.NOT_FOUND:
             return False
+        if in_use := parse_metrics(self._get("/metrics").body).get(IN_USE_METRIC):
+            return any(in_use.values())
         if lists_keys(listing) or json.loads(self._get("/v2/auth/enable").body).get("enabled"):
             return True
         return listing.status == HTTPStatus.OK and self._has_hidden_keys(int(listing.headers["x-etcd-index"]))

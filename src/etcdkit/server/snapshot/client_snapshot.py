@@ -35,6 +35,8 @@ class ClientSnapshot:
     def _take_moment(self) -> None:
         if self._may_have_v2():
             self._moment = begin_backup(self._v2store)
+        else:
+            self._trailer = encode_trailer(b"", is_withheld=True)
 
     @property
     def size(self) -> int:

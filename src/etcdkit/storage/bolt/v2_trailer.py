@@ -6,6 +6,8 @@
 Upstream restores such a file: bbolt takes what follows its last page for free space. A bucket would not do: upstream
 would keep it for ever, and its later snapshots would bring outdated v2 keys back.
 
+A trailer without JSON says that the member has v2 keys or users, and has withheld them from this client.
+
 Only a file that ends with its SHA-256 has a trailer. A database that was made of a snapshot may still have the bytes.
 """
 
@@ -23,9 +25,10 @@ _MARK: Final = b"etcdkit: the v2 store.\0\1"
 _FOOTER: Final = struct.Struct(f">{len(_MARK)}sQ")
 
 
-def encode_trailer(v2_json: bytes) -> bytes:
+def encode_trailer(v2_json: bytes, *, is_withheld: bool = False) -> bytes:
     """Return the bytes between a bbolt file and its SHA-256. Without a v2 store, there are none."""
-    if not v2_json:
+    assert not (v2_json and is_withheld)
+    if not v2_json and not is_withheld:
         return b""
     return b"".join([v2_json, bytes(_count_zeros(len(v2_json))), _FOOTER.pack(_MARK, len(v2_json))])
 
@@ -37,8 +40,13 @@ def append_trailer(path: Path, v2_json: bytes) -> None:
 
 
 def has_trailer(path: Path) -> bool:
+    """Return whether the snapshot has a v2 store. Raise OSError."""
+    return bool(_read_json_bytes(path))
+
+
+def lacks_withheld_store(path: Path) -> bool:
     """Raise OSError."""
-    return _read_json_bytes(path) > 0
+    return _read_json_bytes(path) == 0
 
 
 def read_trailer(path: Path) -> bytes:
@@ -54,13 +62,13 @@ def read_trailer(path: Path) -> bytes:
         return file.read(json_bytes)
 
 
-def _read_json_bytes(path: Path) -> int:
+def _read_json_bytes(path: Path) -> int | None:
     if not has_digest(path) or os.path.getsize(path) < PAGE_BYTES_DEFAULT:
-        return 0
+        return None
     with open(path, "rb") as file:
         file.seek(-DIGEST_BYTES - _FOOTER.size, os.SEEK_END)
         mark, json_bytes = _FOOTER.unpack(file.read(_FOOTER.size))
-    return int(json_bytes) if mark == _MARK else 0
+    return int(json_bytes) if mark == _MARK else None
 
 
 def _count_zeros(json_bytes: int) -> int:

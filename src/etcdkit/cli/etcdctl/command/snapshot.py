@@ -24,7 +24,6 @@ from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table_maintenance import BACKUP_FLAGS
-from etcdkit.storage.bolt.v2_trailer import has_trailer
 
 PART_SUFFIX: Final = ".part"
 
@@ -58,10 +57,10 @@ def run_save(session: Session) -> None:
     print(f"Snapshot saved at {path}")
     if version and session.behavior.prints_storage_details:
         print(f"Server version {version}")
-    if not (session.flags.boolean("allow-missing-v2") or has_trailer(Path(path))):
+    if not session.flags.boolean("allow-missing-v2"):
         from etcdkit.admin.backup.v2_keys import find_missing_v2
 
-        if missing := find_missing_v2(session, endpoints[0], "its snapshot"):
+        if missing := find_missing_v2(session, endpoints[0], Path(path), "its snapshot"):
             if missing.is_certain:
                 raise Exit(ERROR, missing.text)
             session.warn(missing.text)
