@@ -12,10 +12,13 @@ class Children:
 
     def find(self, pid: int) -> list[int]:
         """Return the children that run a program of their own. Until then, a child reports its parent's memory."""
+        return [child for child in self.find_all(pid) if _command_of(child) not in (_command_of(pid), b"")]
+
+    def find_all(self, pid: int) -> list[int]:
+        """Return all children, also those that have ended. The parent gets their CPU time only when it reaps them."""
         running = [int(name) for name in os.listdir("/proc") if name.isdigit()]
         self._parents = {one: self._parents[one] if one in self._parents else _parent_of(one) for one in running}
-        children = [one for one in running if self._parents[one] == pid]
-        return [child for child in children if _command_of(child) not in (_command_of(pid), b"")]
+        return [one for one in running if self._parents[one] == pid]
 
 
 def _parent_of(pid: int) -> int:

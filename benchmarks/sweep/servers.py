@@ -78,10 +78,10 @@ def of_ours(case: Case) -> Case:
 
 
 def _cpu_seconds_with_children(pid: int, children: Children) -> float:
-    """A member leaves some long work to a child process. Those that have ended count in ticks of 10 ms."""
+    """A member leaves some long work to a child process. Those that it has reaped count in ticks of 10 ms."""
     seconds = cpu_seconds_of(pid)
-    for child in children.find(pid):
-        with suppress(BenchError):  # it has just ended
+    for child in children.find_all(pid):
+        with suppress(BenchError):  # it has just been reaped
             seconds += cpu_seconds_of(child)
     user, system = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[13:15]
     return seconds + (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
