@@ -18,7 +18,6 @@ import hashlib
 import io
 import os
 import select
-import sys
 import time
 from collections.abc import Callable
 from contextlib import closing, suppress
@@ -172,4 +171,4 @@ def export(parent: Parent, reader: BackendReader, descriptor: int) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(run_child(export))
+    os._exit(run_child(export))  # an orderly end of Python would cost a tenth of a small export
