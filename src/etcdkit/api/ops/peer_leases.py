@@ -21,6 +21,7 @@ from google.protobuf.message import DecodeError
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import BaseRoute, Route
+from starlette.types import Receive, Scope, Send
 
 from etcdkit.api.ops.app import ANY_METHOD
 from etcdkit.api.ops.bodies import read_body
@@ -63,21 +64,30 @@ def lease_routes(leases: LeaderLeases) -> list[BaseRoute]:
         return lease_pb2.LeaseInternalResponse(LeaseTimeToLiveResponse=response).SerializeToString()
 
     return [
-        Route(LEASES_BATCH_PATH, _endpoint(renew_batch), methods=ANY_METHOD),
-        Route("/leases", _endpoint(renew), methods=ANY_METHOD),
-        Route("/leases/internal", _endpoint(time_to_live), methods=ANY_METHOD),
+        Route(LEASES_BATCH_PATH, _Endpoint(renew_batch), methods=ANY_METHOD),
+        Route("/leases", _Endpoint(renew), methods=ANY_METHOD),
+        Route("/leases/internal", _Endpoint(time_to_live), methods=ANY_METHOD),
     ]
 
 
-def _endpoint(answer: Callable[[bytes], Awaitable[bytes]]) -> Callable[[Request], Awaitable[Response]]:
-    async def handle(request: Request) -> Response:
+class _Endpoint:
+    """An ASGI application, because Starlette's wrapper of a function costs more than a renewal."""
+
+    def __init__(self, answer: Callable[[bytes], Awaitable[bytes]]) -> None:
+        self._answer = answer
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        response = await self._handle(Request(scope, receive))
+        await response(scope, receive, send)
+
+    async def _handle(self, request: Request) -> Response:
         if request.method != "POST":
             return error_response(METHOD_NOT_ALLOWED_TEXT, 405)  # without an Allow header, unlike the other endpoints
         body = await read_body(request)
         if body is None:
             return error_response(READING_FAILED_TEXT, 400)
         try:
-            response = await answer(body)
+            response = await self._answer(body)
         except (DecodeError, struct.error):
             return error_response(MALFORMED_TEXT, 400)
         except LeaseNotFound:
@@ -87,5 +97,3 @@ def _endpoint(answer: Callable[[bytes], Awaitable[bytes]]) -> Callable[[Request]
         except EtcdError as error:
             return error_response(error.text, 400)
         return Response(response, headers={"Content-Type": "application/protobuf"})
-
-    return handle

@@ -50,8 +50,9 @@ class ForwardingRenewer:
         self._primary = primary
         self._forwarding = forwarding
         self._tasks = tasks
-        self._unsent: list[_KeepAlive] = []  # Invariant: empty unless _is_sending or _is_gathering.
-        self._is_sending = self._is_gathering = False
+        self._unsent: list[_KeepAlive] = []  # Invariant: empty unless _sending or _is_gathering.
+        self._sending: asyncio.Task[None] | None = None  # of the batch for which the next one waits
+        self._is_gathering = False
 
     def renew(self, lease_id: int, answer: Callable[[int | EtcdError], None]) -> None:
         """Renew a lease and call `answer`, now or later, with its TTL or an error."""
@@ -82,19 +83,27 @@ class ForwardingRenewer:
         self._start_sending()
 
     def _start_sending(self) -> None:
-        if not self._is_sending:
-            self._is_sending = True
-            self._tasks.start(self._send_batches())
+        if self._sending is not None or not self._unsent:
+            return
+        batch: list[_KeepAlive] = []
+        sending = self._sending = self._tasks.start_request(self._renew_batch(batch), partial(_refuse, batch))
+        timer = asyncio.get_running_loop().call_later(BATCH_WAIT_SECONDS_MAX, self._stop_waiting_for, sending)
+        sending.add_done_callback(partial(self._on_sent, timer))
 
-    async def _send_batches(self) -> None:
-        while self._unsent:
-            batch = self._unsent[:BATCH_LEASES_MAX]
-            del self._unsent[:BATCH_LEASES_MAX]
-            sending = self._tasks.start_request(self._renew_batch(batch), partial(_refuse, batch))
-            await asyncio.wait([sending], timeout=BATCH_WAIT_SECONDS_MAX)
-        self._is_sending = False
+    def _on_sent(self, timer: asyncio.TimerHandle, sending: asyncio.Task[None]) -> None:
+        timer.cancel()
+        if not sending.cancelled():  # otherwise the member stops
+            self._stop_waiting_for(sending)
+
+    def _stop_waiting_for(self, sending: asyncio.Task[None]) -> None:
+        if self._sending is sending:
+            self._sending = None
+            self._start_sending()
 
     async def _renew_batch(self, batch: list[_KeepAlive]) -> None:
+        # Filled only here, so that all keep-alives of one turn of the loop share it.
+        batch += self._unsent[:BATCH_LEASES_MAX]
+        del self._unsent[:BATCH_LEASES_MAX]
         try:
             ttls = await self._forwarding.renew_batch([each.lease_id for each in batch])
         except (BatchesUnknown, LeaderIsHere):

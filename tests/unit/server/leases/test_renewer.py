@@ -229,7 +229,7 @@ def test_a_periodic_keep_alive_waits_for_others_or_for_its_timer(tmp_path, monke
     async def check(fixture, leases):
         answers = []
         fixture.renewer.renew_soon(1, answers.append)
-        await until(lambda: bool(answers) and not fixture.renewer._is_sending)
+        await until(lambda: bool(answers) and fixture.renewer._sending is None)
 
         monkeypatch.setattr("etcdkit.server.leases.renewer.GATHER_SECONDS", 3600)
         fixture.renewer.renew_soon(2, answers.append)
