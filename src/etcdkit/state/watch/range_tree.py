@@ -163,12 +163,22 @@ def _balance(node: _Node[V]) -> _Node[V]:
     return node
 
 
+def _compare(start: bytes, end: bytes, node: _Node[V]) -> int:
+    """Return -1, 0 or 1 for a range that sorts before the node's, is equal to it, or sorts after it."""
+    if start != node.start:
+        return -1 if start < node.start else 1
+    if end != node.end:
+        return -1 if end < node.end else 1
+    return 0
+
+
 def _insert(node: _Node[V] | None, start: bytes, end: bytes, value: V) -> _Node[V]:
     if node is None:
         return _Node(start, end, value)
-    if (start, end) < (node.start, node.end):
+    order = _compare(start, end, node)
+    if order < 0:
         node.left = _insert(node.left, start, end, value)
-    elif (start, end) == (node.start, node.end):
+    elif order == 0:
         raise InvariantError(f"range [{start!r}, {end!r}) is in the tree already")
     else:
         node.right = _insert(node.right, start, end, value)
@@ -178,10 +188,11 @@ def _insert(node: _Node[V] | None, start: bytes, end: bytes, value: V) -> _Node[
 def _remove(node: _Node[V] | None, start: bytes, end: bytes) -> _Node[V] | None:
     if node is None:
         raise InvariantError(f"range [{start!r}, {end!r}) is not in the tree")
-    if (start, end) < (node.start, node.end):
+    order = _compare(start, end, node)
+    if order < 0:
         node.left = _remove(node.left, start, end)
         return _balance(node)
-    if (start, end) > (node.start, node.end):
+    if order > 0:
         node.right = _remove(node.right, start, end)
         return _balance(node)
     if node.left is None:

@@ -27,20 +27,28 @@ class ObservedPermission:
         self._renewal = MethodFacts(RPC_BY_NAME["Lease/LeaseKeepAlive"])
 
     def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
-        observed = ObservedCall(self._interceptor, self._watch, call, self._traffic.sampler.take_weight())
+        weight = self._traffic.sampler.take_weight()
+        observed = self._admit_watch(call, key, range_end, weight) if weight or self._traffic.sees_all else None
+        try:
+            self._permission.check_range(call, key, range_end)
+        except EtcdError as error:
+            if observed is not None:
+                observed.note_end(error.code, error.text)
+            return show_reason(error)
+        if observed is not None:
+            observed.note_end(0, "")
+        return None
+
+    def _admit_watch(self, call: Call, key: bytes, range_end: bytes, weight: int) -> ObservedCall:
+        """Count a new watch. Raise RequestTooManyRequests if its client is above its limits."""
+        observed = ObservedCall(self._interceptor, self._watch, call, weight)
         request = rpc_pb2.WatchRequest()
         create = request.create_request
         create.key, create.range_end = key, range_end
         if not observed.maybe_admit(request.SerializeToString()):
             observed.note_end(RequestTooManyRequests.code, RequestTooManyRequests.text)
             raise RequestTooManyRequests
-        try:
-            self._permission.check_range(call, key, range_end)
-        except EtcdError as error:
-            observed.note_end(error.code, error.text)
-            return show_reason(error)
-        observed.note_end(0, "")
-        return None
+        return observed
 
     def guard(self, call: Call, list_ranges: ListRanges, end: End) -> int:
         return self._permission.guard(call, list_ranges, end)
