@@ -12,6 +12,7 @@ from websockets.asyncio.client import connect
 
 from etcdkit.api.dashboard.operations import CHANGES, READS, STREAMS
 from etcdkit.api.gateway.mount import GatewayRoute
+from etcdkit.api.ops.app import _FixedPaths
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.embed import web
@@ -58,6 +59,14 @@ def check_listed(port, responses):
     found = {path: body[:100] for path, body in responses if not NEEDS_LOGIN.search(body)}
     assert {path: body for path, body in found.items() if not any(fnmatch(path, each) for each in patterns)} == {}
     assert [each for each in patterns if not any(fnmatch(path, each) for path in found)] == []
+
+
+def list_paths(route):
+    if isinstance(route, GatewayRoute):
+        return []
+    if isinstance(route, _FixedPaths):
+        return list(route._endpoints)
+    return [route.path if isinstance(route, Route) else route._path]
 
 
 async def enable_authentication(address):
@@ -108,9 +117,8 @@ def test_the_manual_lists_each_route_that_needs_no_login(tmp_path, monkeypatch):
 
     async def ask_client_port(address):
         responses = {"/dashboard/": await ask(address, "/dashboard/")}
-        for route in apps[-1]._inner.routes:
-            if not isinstance(route, GatewayRoute):
-                path = route.path if isinstance(route, Route) else route._path
+        for route in apps[-1]._inner.app.routes:
+            for path in list_paths(route):
                 responses[path] = await ask(address, f"{path}?seconds=1")
         for spec in RPC_BY_NAME.values():
             responses[spec.path.decode()] = await ask_grpc(address, spec)
@@ -128,7 +136,7 @@ def test_the_manual_lists_each_route_that_needs_no_login(tmp_path, monkeypatch):
             async with served(services.muxes[0]) as clients, served(services.muxes[1]) as peers:
                 await enable_authentication(clients)
                 of_clients.extend((await ask_client_port(clients)).items())
-                for route in services._web.peers_app.inner.routes:
+                for route in services._web.peers_app.inner.app.routes:
                     if "/promote" not in route.path:
                         of_peers.append((route.path, await ask(peers, route.path)))
                 path = f"/members/promote/{server.member_id}"
