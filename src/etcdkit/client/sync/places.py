@@ -77,11 +77,14 @@ class Place(Hold):
     def _take(self, wait: Wait) -> tuple[bytes, int]:
         key = self._prefix + b"%x" % self._lease.id
         entry = put_request(key, self._value, lease=self._lease.id)
-        request = txn_request([compare("create", key, "=", 0)], [entry], [range_request(key)])
+        count = range_request(self._prefix, prefix=True, count_only=True)
+        request = txn_request([compare("create", key, "=", 0)], [entry, count], [range_request(key)])
         answer = wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
         revision = answer.header.revision
         if not answer.succeeded:
             revision = answer.responses[0].response_range.kvs[0].create_revision
+        elif answer.responses[1].response_range.count <= self._limit:  # with the own key: too few are ahead
+            return key, revision
         while True:
             header, ahead = read_places(wait, self._prefix, self._limit, (key, revision))
             if len(ahead) < self._limit:
