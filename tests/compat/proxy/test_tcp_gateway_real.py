@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.cli.etcd.proxy_table import GATEWAY_DETAILS
 from tests.support.compat.proxies import run_command, running_proxy
 from tests.support.etcdctl import real_ctl
 from tests.support.harness import free_port
@@ -36,6 +37,9 @@ def test_the_same_words(line: str, tmp_path: Path) -> None:
         for program in (reference_binary("etcd"), ours_binary("etcd"))
     )
 
+    if line == "start --help":  # Our help also has the command's rules.
+        code, page, errors = theirs
+        theirs = code, page.replace("Usage:", f"{GATEWAY_DETAILS}\n\nUsage:", 1), errors
     assert ours == theirs
 
 
