@@ -351,8 +351,12 @@ def test_members_that_got_only_the_db_of_different_restores_reject_each_other(tm
             next(member.data_dir.glob("member/snap/*.snap")).unlink()
             member.start(wait=False)
 
+        # Any member may be the first to find its peers without data, and to start. Those that come later complain.
         odd = cluster.members[2]
-        wait_until(lambda: odd.count(OTHER_CLUSTER) or odd.count("began with other data"), odd.running.log_tail)
+        complaints = (OTHER_CLUSTER, "began with other data")
+        wait_until(
+            lambda: any(each.count(text) for each in cluster.members for text in complaints), odd.running.log_tail
+        )
         odd.stop()
         restore(odd, backup, *flags_of(odd))
         odd.start()
