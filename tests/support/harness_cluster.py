@@ -47,6 +47,7 @@ from tests.support.small_disk import SmallDisk, small_disk
 ROOT = b"root"
 # A longer one would delay the first election, which takes about a quarter of it.
 STEADY_FLAG = "--election-timeout=4000"
+NOT_LISTED = "error validating peerURLs"
 
 
 class HarnessMember:
@@ -109,6 +110,19 @@ class HarnessMember:
         if self.memory:
             self.memory.follow(self.running.pid)
         self._should_run = True
+
+    def try_to_join(self, *, is_learner: bool) -> bool:
+        """Start it after `member add`. Like upstream, it exits if it asks a follower that has not applied that yet."""
+        before = self.count(NOT_LISTED)
+        try:
+            self.start(wait=not is_learner)
+            if is_learner:
+                wait_until((self.data_dir / "member/wal").exists, self.running.log_tail, needs=self.running.process)
+        except (RuntimeError, AssertionError):
+            if self.count(NOT_LISTED) == before:
+                raise
+            return False
+        return True
 
     def stop(self) -> None:
         """End it by SIGTERM; its directory stays."""
@@ -242,7 +256,7 @@ class RunningCluster:
         member.binary, member.flags = binary, ("--initial-cluster-state=existing", *flags)
         self.members.append(member)
         if start:
-            member.start(wait=not learner)
+            wait_until(lambda: member.try_to_join(is_learner=learner), member.log_path.read_text)
         return member
 
     def ctl_when_settled(self, *arguments: str, ctl: Sequence[str] | None = None) -> str:

@@ -33,7 +33,7 @@ from etcdkit.server.datadir.offline import plan_start
 from etcdkit.storage.wal import WalContents, WalSnapshot, read_contents
 from etcdkit.transport.http1.fetch import fetch
 from tests.support.etcdctl import real_ctl
-from tests.support.harness import EtcdProcess, clean_environment, free_port, start_etcd, wait_until_healthy
+from tests.support.harness import EtcdProcess, clean_environment, free_port, read_page, start_etcd, wait_until_healthy
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
@@ -239,6 +239,8 @@ def test_a_place_in_the_cluster_is_found(cluster: Cluster, tmp_path: Path) -> No
     while (done := subprocess.run(add, env=clean_environment(), capture_output=True, text=True)).returncode:
         # Members refuse that until they have been connected with each other for 5 s.
         assert "unhealthy cluster" in done.stderr and time.monotonic() < deadline, done.stderr
+    lists = [f"{member.peer_url}/members" for member in cluster.members.values()]  # a follower may apply it later
+    wait_until(lambda: all(free.encode() in read_page(url, timeout=PATIENCE_SECONDS)[1] for url in lists))
     described = {**cluster.urls, "m4": (free,)}
     members = plan_new_cluster(described, "m4", TOKEN).members
 

@@ -11,8 +11,9 @@ from etcdkit import Client, admin
 from etcdkit.admin.doctor.checks import CHECKS
 from etcdkit.throwaway.member import describe
 from tests.e2e.doctor.reports import PATIENT
+from tests.support.harness import read_page
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 def connect(served, **settings):
@@ -37,6 +38,13 @@ def restart(member, flags, **changes):
     member.kill()
     add_flags(member, flags, **changes)
     member.start()
+
+
+def wait_listed(members, member_id):
+    """A new member exits if the one that it asks has not applied its addition yet."""
+    for each in members:
+        url = f"{each.peer_url}/members"
+        wait_until(lambda url=url: b"%d" % member_id in read_page(url, timeout=PATIENCE_SECONDS)[1], url)
 
 
 def paste(command, typed=""):

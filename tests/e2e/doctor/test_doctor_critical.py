@@ -25,7 +25,7 @@ from etcdkit.throwaway.ports import free_port
 from tests.e2e.client.overview import overview_of_etcdctl
 from tests.e2e.clusters.equal_ids import try_both_roles
 from tests.e2e.diverged_store import replace_in_store
-from tests.e2e.doctor.advice import add_flags, flags_in, paste, restart, restore_member
+from tests.e2e.doctor.advice import add_flags, flags_in, paste, restart, restore_member, wait_listed
 from tests.e2e.doctor.reports import PATIENT, ctl_at, only
 from tests.support.certificates import Authority
 from tests.support.faults.slow_disk import changing_disk, set_sync_ms
@@ -95,7 +95,8 @@ class Operator:
     def add_unstarted(self, *, is_learner):
         member = ClusterMember(self.members[0]._program, Path.cwd(), "new", self.cluster._links, self.cluster)
         with self.connect() as client:
-            client.rpc.cluster.member_add([member.peer_url], is_learner=is_learner)
+            added = client.rpc.cluster.member_add([member.peer_url], is_learner=is_learner)
+        wait_listed(self.members, added.member.ID)
         return member
 
     def start_learner(self):
@@ -109,7 +110,8 @@ class Operator:
         member.kill()
         move_aside(member)
         with self.connect(*staying) as client:
-            wait_until(lambda: client.rpc.cluster.member_add([member.peer_url]), ignoring=EtcdError)
+            added = wait_until(lambda: client.rpc.cluster.member_add([member.peer_url]), ignoring=EtcdError)
+        wait_listed(staying, added.member.ID)
         member.launch(describe([*staying, member]), state="existing")
 
     def replace_member(self, advice, wrong):
@@ -136,7 +138,6 @@ class Operator:
             member.clear()
         for member in members:
             paste(f"etcdutl snapshot restore backup.db --data-dir={member._data_directory} {flags(member)}")
-            member.launch()
 
 
 def says(advice, *steps):
@@ -289,7 +290,7 @@ def each_member_was_restored_alone(operator):
     first, second = operator.members
     operator.skip.append("authentication")  # It would connect to the default peer URL, which is not this test's.
     operator.restore_alone(operator.members)
-    for member in operator.members:
+    for member in operator.members:  # without the flag, they would form one cluster
         operator.force(member, ["--force-new-cluster"])
     operator.put("first", "1", first)
     operator.put("second", "2", second)
@@ -337,6 +338,7 @@ def one_member_was_restored_alone(operator):
     first, _, wrong = operator.members
     flags = f"--name={wrong.name} --initial-cluster={describe([wrong])} --initial-advertise-peer-urls={wrong.peer_url}"
     operator.restore_alone([wrong], lambda member: flags)
+    wrong.launch()
     operator.put("late", "acknowledged", first)
     advice = operator.ask(f" of member {wrong.name}, cluster ", first)
     assert "- late" in paste(advice)

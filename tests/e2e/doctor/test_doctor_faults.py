@@ -20,6 +20,7 @@ from etcdkit import admin
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
 from etcdkit.throwaway.member import describe
+from tests.e2e.doctor.advice import wait_listed
 from tests.e2e.doctor.reports import PATIENT, ctl_at, mend, only, report
 from tests.support.faults.slow_disk import hanging_disk
 from tests.support.ours import ours_binary
@@ -182,7 +183,7 @@ def test_a_member_that_was_restored_alone_counts_for_nothing(cluster, tmp_path, 
 
 def test_a_member_whose_disk_was_wiped(cluster):
     """It must not start as a voter. The operator replaces it, and doctor sees that to its end."""
-    leader, (member, _) = followers(cluster)
+    leader, (member, other) = followers(cluster)
     member.clear()
     member.launch()
 
@@ -192,7 +193,8 @@ def test_a_member_whose_disk_was_wiped(cluster):
     with at(cluster, leader).rpc_client(command_timeout=PATIENCE_SECONDS) as client:
         [old] = [each for each in client.cluster.member_list().members if each.name == member.name]
         client.cluster.member_remove(old.ID)
-        client.cluster.member_add([member.peer_url], is_learner=True)
+        added = client.cluster.member_add([member.peer_url], is_learner=True)
+    wait_listed([other], added.member.ID)
     subprocess.run(["rm", "-rf", member._data_directory], check=True)
     member.launch(describe(cluster.members), state="existing")
     found = report(at(cluster, leader), ["learners"], only("learners"), *QUICK)
