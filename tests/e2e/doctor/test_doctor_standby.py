@@ -122,10 +122,15 @@ def test_a_standby_that_gets_no_entries_is_found_until_it_follows_again(sites):
     sites.cut_link()
     for number in range(3):
         assert ctl_at(sites.target, "put", f"key{number}", "value", PATIENT).returncode == 0
-    found = report(sites.target, ["standby"], STANDBY, "--command-timeout=1s")
+    # On a busy machine, the short timeout may also hit the voter.
+    found = report(sites.target, ["standby"], STANDBY, "--command-timeout=1s", until=lambda found: found["standby_lag"])
     assert "does not follow" in found["standby"]["text"] and found["standby_lag"] >= 3
-    done = ctl_at(sites.target, "endpoint", "health", "--cluster", "--command-timeout=1s")
-    assert done.returncode == 1 and f"{sites.urls['standby']} is unhealthy" in done.stderr
+
+    def is_unhealthy():
+        done = ctl_at(sites.target, "endpoint", "health", "--cluster", "--command-timeout=1s")
+        return done.returncode == 1 and f"{sites.urls['standby']} is unhealthy" in done.stderr
+
+    wait_until(is_unhealthy)
 
     sites.move_standby(sites.peers["standby"])
     wait_for_no_lag(sites.target)
@@ -150,7 +155,7 @@ def test_a_restore_of_the_first_site_fails_the_doctor_until_the_standby_is_added
 
 def test_a_standby_that_votes_fails_the_doctor_and_the_advice_makes_it_a_learner(sites):
     standby_id = sites.find_standby_id()
-    wait_until(lambda: ctl_at(sites.target, "member", "promote", standby_id).returncode == 0, "the promotion")
+    wait_until(lambda: ctl_at(sites.target, "member", "promote", standby_id, PATIENT).returncode == 0, "the promotion")
     found = report(sites.target, ["standby"], STANDBY)
     assert "is a voter" in found["standby"]["text"] and found["standby_lag"] is None
 

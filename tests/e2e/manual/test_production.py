@@ -60,6 +60,7 @@ def restore_backup(machines):
         shutil.copy(archive, machines[name].folder / "backup.db")
     for commands in ("systemctl stop etcd", restore, "systemctl start --no-block etcd"):
         follow(machines, (MEMBERS, commands))
+    machines["your machine"].retry("etcdctl endpoint health")  # all three: two would already serve
 
 
 def test_from_nothing_to_a_closed_cluster_with_backups(tmp_path):

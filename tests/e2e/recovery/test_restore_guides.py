@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from tests.support.etcdctl import PATIENT_DIAL
 from tests.support.faults.repairs import check_same_keys, put_keys, read_keys, run_to_exit, start_cluster, start_until
 from tests.support.harness import clean_environment
 from tests.support.ours import ours_binary
@@ -21,7 +22,7 @@ OTHER_CLUSTER = "the two members have different data or flags"
 
 def save(cluster, name="backup.db"):
     read_keys(cluster, cluster.members[0])
-    cluster.ctl("snapshot", "save", str(cluster.folder / name), at=cluster.members[0])
+    cluster.ctl("snapshot", "save", str(cluster.folder / name), PATIENT_DIAL, at=cluster.members[0])
     return cluster.folder / name
 
 
@@ -33,6 +34,11 @@ def back_up_and_stop(cluster):
     for member in cluster.members:
         member.kill()
     return backup
+
+
+def run_v2(member, *words):
+    flags = [f"--endpoints={member.client_url}", *(f"--{kind}timeout={PATIENCE_SECONDS}s" for kind in ("", "total-"))]
+    return subprocess.check_output(["env", "ETCDCTL_API=2", reference_binary("etcdctl"), *flags, *words])
 
 
 def run_restore(program, backup, *flags):
@@ -96,8 +102,7 @@ def test_three_restores_with_only_a_data_dir_give_one_cluster(tmp_path, options)
 
 def test_a_member_that_was_restored_with_all_flags_fits_in_with_its_v2_keys(tmp_path):
     with start_cluster(tmp_path) as cluster:
-        v2 = ["env", "ETCDCTL_API=2", str(reference_binary("etcdctl")), f"--endpoints={cluster.members[0].client_url}"]
-        subprocess.run([*v2, "set", "old", "kept"], check=True)
+        run_v2(cluster.members[0], "set", "old", "kept")
         backup = back_up_and_stop(cluster)
         for member in cluster.members:
             restore(member, backup, *(flags_of(member) if member.name == "m2" else ()))
@@ -105,7 +110,7 @@ def test_a_member_that_was_restored_with_all_flags_fits_in_with_its_v2_keys(tmp_
         start_all(cluster)
 
         check_one_cluster(cluster)
-        assert subprocess.check_output([*v2, "get", "--quorum", "old"]) == b"kept\n"
+        assert run_v2(cluster.members[0], "get", "--quorum", "old") == b"kept\n"
 
 
 def test_a_member_that_got_only_the_db_fits_in(tmp_path):
@@ -254,8 +259,7 @@ def test_one_host_is_restored_and_others_join_also_a_second_time(tmp_path, secon
 
 def test_a_start_alone_that_fails_before_its_election_binds_nothing(tmp_path):
     with start_cluster(tmp_path) as cluster:
-        v2 = ["env", "ETCDCTL_API=2", str(reference_binary("etcdctl")), f"--endpoints={cluster.members[0].client_url}"]
-        subprocess.run([*v2, "set", "old", "kept"], check=True)
+        run_v2(cluster.members[0], "set", "old", "kept")
         backup = back_up_and_stop(cluster)
         for member in cluster.members:
             restore(member, backup)
@@ -274,8 +278,7 @@ def test_a_start_alone_that_fails_before_its_election_binds_nothing(tmp_path):
 def test_a_restore_with_v2_keys_names_the_flag_that_lets_it_start_as_3_6(tmp_path, capfd):
     with start_cluster(tmp_path, 1) as cluster:
         [member] = cluster.members
-        v2 = ["env", "ETCDCTL_API=2", str(reference_binary("etcdctl")), f"--endpoints={member.client_url}"]
-        subprocess.run([*v2, "set", "old", "dropped"], check=True)
+        run_v2(member, "set", "old", "dropped")
         restore(member, back_up_and_stop(cluster))
         [flag] = re.findall(r"3\.6 or later.* (--v2-deprecation=\S+)", capfd.readouterr().err)
 
