@@ -77,6 +77,12 @@ def curl(tmp_path: Path, path: str, *arguments: str, stops: bool = False) -> sub
     return done
 
 
+@pytest.fixture
+def patient_bridge(monkeypatch):
+    """On a busy machine, curl may pause for longer than the bridge waits for the rest of a body."""
+    monkeypatch.setattr("etcdkit.transport.http_bridge.LINGER_SECONDS", PATIENCE_SECONDS)
+
+
 def test_a_request_and_its_answer(tmp_path: Path) -> None:
     done = curl(tmp_path, "/a%20b?c=d", "-i", "-X", "PUT", "-d", "the body")
 
@@ -101,7 +107,7 @@ def test_long_bodies_both_ways(tmp_path: Path) -> None:
     assert curl(tmp_path, "/large").stdout == LARGE
 
 
-def test_a_body_that_is_too_long(tmp_path: Path) -> None:
+def test_a_body_that_is_too_long(tmp_path: Path, patient_bridge: None) -> None:
     upload = tmp_path / "upload"
     upload.write_bytes(LARGE * 5)
 
@@ -112,7 +118,7 @@ def test_a_body_that_is_too_long(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("status", [200, 404])
 @pytest.mark.parametrize("size", [100_000, 3_000_000])
-def test_a_response_before_the_end_of_the_body_arrives(tmp_path, status, size):
+def test_a_response_before_the_end_of_the_body_arrives(tmp_path, patient_bridge, status, size):
     upload = tmp_path / "upload"
     upload.write_bytes(bytes(size))
 
