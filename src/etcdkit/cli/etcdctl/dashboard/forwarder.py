@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING, Final
 
 from google.protobuf.message import Message
 
-from etcdkit.admin.backup.v2_keys import KEYS_PATH, lists_keys
+from etcdkit.admin.backup.v2_keys import IN_USE_METRIC, KEYS_PATH, lists_keys
 from etcdkit.admin.doctor.split_brain import describe_split, read_logs
 from etcdkit.admin.http import NoResponse
-from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, fetch_page
+from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, fetch_page, parse_metrics
 from etcdkit.api.dashboard.calls import ANSWER_SECONDS_DEFAULT
 from etcdkit.api.dashboard.fields import INT64_MAX
 from etcdkit.api.dashboard.member_route import MemberAddress, MemberRoute
@@ -133,9 +133,13 @@ class Forwarder:
         for endpoint in self._endpoints:
             try:
                 answer = await asyncio.to_thread(fetch_page, endpoint, KEYS_PATH, context, seconds=LOOK_SECONDS_MAX)
+                if answer.status != HTTPStatus.UNAUTHORIZED:
+                    return lists_keys(answer)
+                # With v3 authentication, an etcdkit member refuses the listing even if v2 was never used.
+                metrics = await asyncio.to_thread(fetch_page, endpoint, "/metrics", context, seconds=LOOK_SECONDS_MAX)
             except (NoResponse, OSError):
                 continue
-            return None if answer.status == HTTPStatus.UNAUTHORIZED else lists_keys(answer)
+            return False if parse_metrics(metrics.body).get(IN_USE_METRIC) == {"": 0} else None
         raise EtcdError("no endpoint answers HTTP requests", UNAVAILABLE)
 
     async def keep_connected(self) -> None:
