@@ -38,7 +38,7 @@ from etcdkit.admin.archive.lineage import (
     format_index,
     read_histories,
 )
-from etcdkit.admin.backup.retention import Retention
+from etcdkit.admin.backup.retention import Retention, list_last_with_v2
 from etcdkit.admin.errors import AdminError, FileError, file_errors
 from etcdkit.base.disk.files import replace_file
 from etcdkit.base.host import system
@@ -128,12 +128,15 @@ class BackupFolder:
             system.fsync(self._descriptor)
         return archive
 
-    def remove_outdated(self, retention: Retention, log: AdminLog, *, spared: Archive | None = None) -> None:
-        """Remove what the policy does not keep, unless it is `spared` or waits for --after-save. Raise AdminError."""
+    def remove_outdated(self, retention: Retention, log: AdminLog, *, keeps_v2: bool = True) -> None:
+        """Remove what the policy does not keep, unless it waits for --after-save. Raise AdminError."""
         self.confirm()
         with reported(self.path):
-            for archive in filterfalse(is_pending, retention.list_outdated(self.histories(), time.time())):
-                if archive == spared:
+            histories = self.histories()
+            outdated = retention.list_outdated(histories, time.time())
+            spared = list_last_with_v2(histories, log) if outdated and keeps_v2 else set()
+            for archive in filterfalse(is_pending, outdated):
+                if archive in spared:
                     continue
                 archive.path.unlink(missing_ok=True)
                 log.info(f"Removed {archive.path}")

@@ -191,7 +191,7 @@ class IncrementalSaver:
             if follower.revision > base or follower.times.items(base):
                 check_part(part)
                 if follower.feed is not None:
-                    self._saver.check_v2_keys(part, follower.endpoint, "an incremental archive")
+                    self._saver.check_incremental_v2_keys(part, follower.endpoint)
                 self._saver.publish(part, base, follower.revision, may_remove=follower.is_cluster_sound)
                 follower.times.forget_until(follower.revision)
             part.unlink(missing_ok=True)

@@ -9,15 +9,22 @@ ones after it, is never removed: nothing newer has that data.
 If a compaction leaves no key to compare, the cluster may have lost its data, or its keys come and go. The archives
 before that stay by age, too. A queue ends a history in this way at each full archive, so in a row of such histories
 only the first keeps its last archives for ever.
+
+Later archives may lack the v2 keys: a member has withheld them, or is upstream's. Upstream's look like those of a
+cluster without v2 keys. So the last full archive that has the keys always stays, in the folder and in each history.
+Only the files decide that, because the process that saved them may have ended.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from etcdkit.admin.access import AdminLog
 from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
+from etcdkit.admin.errors import reason_of
+from etcdkit.storage.bolt.v2_trailer import has_trailer
 
 
 class Retention(NamedTuple):
@@ -44,6 +51,26 @@ class Retention(NamedTuple):
                     outdated += group
             follows_doubt = ends_in_doubt
         return outdated
+
+
+def list_last_with_v2(histories: Sequence[History], log: AdminLog) -> set[Archive]:
+    """Return the archives that must stay for their v2 keys."""
+    scopes = [[archive for history in histories for archive in history.archives]]
+    # Histories that end in doubt do not count for themselves: a queue would keep all its full archives.
+    scopes += [history.archives for history in histories[:-1] if not history.is_doubted(history.archives[-1])]
+    return {archive for archives in scopes for archive in _search_v2_keys(archives, log)}
+
+
+def _search_v2_keys(archives: Sequence[Archive], log: AdminLog) -> Iterator[Archive]:
+    """Yield the last full archive that has v2 keys, and the later ones that cannot be read."""
+    for archive in reversed(archives):
+        try:
+            if archive.is_full and has_trailer(archive.path):
+                yield archive
+                return
+        except OSError as error:
+            log.warn(f"{archive.path} is kept, because it may have v2 keys, and cannot be read: {reason_of(error)}")
+            yield archive
 
 
 def _split_at_full(archives: Sequence[Archive]) -> list[list[Archive]]:

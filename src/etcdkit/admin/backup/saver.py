@@ -31,7 +31,7 @@ from etcdkit.admin.backup.retention import Retention
 from etcdkit.admin.backup.v2_keys import find_missing_v2
 from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, reason_of
 from etcdkit.base.errors import EtcdError
-from etcdkit.storage.bolt.v2_trailer import has_trailer
+from etcdkit.storage.bolt.v2_trailer import lacks_withheld_store
 
 METRICS_NAME: Final = "etcd_backup.prom"
 FULL_PART: Final = "full"
@@ -172,13 +172,7 @@ class Saver:
         self._write_metrics()
 
     def _remove_outdated(self) -> None:
-        """Archives that lack the v2 keys must not push out the last one that has them. Raise AdminError."""
-        spared = None
-        if V2_KEYS in self.failed:
-            with reported(self.folder.path):
-                newest_first = reversed(self.folder.archives())
-                spared = next((each for each in newest_first if each.is_full and has_trailer(each.path)), None)
-        self.folder.remove_outdated(self.settings.retention, self.log, spared=spared)
+        self.folder.remove_outdated(self.settings.retention, self.log, keeps_v2=not self.settings.allow_missing_v2)
 
     def poll(self) -> None:
         """`finish` for a program that goes on after a failure."""
@@ -226,11 +220,19 @@ class Saver:
                 failures.append((endpoint, error))
             else:
                 with reported(part):
-                    self.check_v2_keys(part, endpoint, "its snapshot")
+                    self._check_v2_keys(part, endpoint, "its snapshot")
                 return
         raise combine_failures(failures)
 
-    def check_v2_keys(self, part: Path, endpoint: str, backup: str) -> None:
+    def check_incremental_v2_keys(self, part: Path, endpoint: str) -> None:
+        """A restore takes the v2 keys from the last full archive, so its failure lasts. Raise AdminError or OSError."""
+        full = [archive.path for archive in self.folder.archives() if archive.is_full]
+        if full and lacks_withheld_store(full[-1]):
+            self._check_v2_keys(full[-1], endpoint, "the last full archive")
+        else:
+            self._check_v2_keys(part, endpoint, "an incremental archive")
+
+    def _check_v2_keys(self, part: Path, endpoint: str, backup: str) -> None:
         """Note a failure if the member has v2 keys, and the archive does not. Raise OSError."""
         missing = None if self.settings.allow_missing_v2 else find_missing_v2(self.access, endpoint, part, backup)
         if missing is None or not missing.is_certain:
