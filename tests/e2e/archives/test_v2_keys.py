@@ -1,5 +1,6 @@
 """A snapshot has the v2 keys and users. A backup that cannot have them says so."""
 
+import asyncio
 import json
 import subprocess
 import urllib.error
@@ -9,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from etcdkit import AsyncClient, Client, EtcdError
 from etcdkit.admin.archive.folder import list_archives
 from etcdkit.admin.backup.saver import METRICS_NAME
 from tests.e2e.archives.archiver import Archiver
@@ -136,6 +138,36 @@ def test_the_snapshot_itself_shows_that_its_v2_keys_are_withheld(member, tmp_pat
             assert refused.returncode == 1 and "has keys of the v2 API" in refused.stderr
 
 
+def save_by_client(member, path, login, **options):
+    with Client([member.endpoint], timeout=PATIENCE_SECONDS, **login) as client:
+        client.maintenance.save_snapshot(path, **options)
+
+
+def save_by_async_client(member, path, login, **options):
+    async def save_snapshot():
+        async with AsyncClient([member.endpoint], timeout=PATIENCE_SECONDS, **login) as client:
+            await client.maintenance.save_snapshot(path, **options)
+
+    asyncio.run(save_snapshot())
+
+
+@pytest.mark.parametrize("save_snapshot", [save_by_client, save_by_async_client])
+def test_the_python_client_notices_withheld_v2_keys(member, tmp_path, save_snapshot):
+    backup = tmp_path / "backup"
+    save_snapshot(member, tmp_path / "without v2", {})
+    fill(member)
+    enable_v2_authentication(member)
+
+    with pytest.raises(EtcdError, match="has withheld its v2 keys"):
+        save_snapshot(member, backup, {})
+    assert b"kept" in backup.read_bytes() and LARGE.encode() not in backup.read_bytes()
+    save_snapshot(member, backup, {}, allow_missing_v2=True)
+
+    enable_v3_authentication(member)
+    save_snapshot(member, backup, {"user": "root", "password": "pw"})
+    assert LARGE.encode() in backup.read_bytes()
+
+
 def test_the_archiver_accepts_v2_keys_that_no_client_can_change(member, tmp_path):
     folder = tmp_path / "folder"
     fill(member)
@@ -164,6 +196,31 @@ def test_backups_that_lack_the_v2_keys_do_not_remove_the_last_that_has_them(memb
 
     assert save(member, folder, "--keep=1", "--allow-missing-v2").returncode == 0
     assert len(list_archives(folder)) == 1
+
+
+def test_an_incremental_archive_does_not_hide_that_its_full_one_lacks_the_v2_keys(member, tmp_path):
+    """Each run is a new process, so only the archives can tell."""
+    folder = tmp_path / "folder"
+    fill(member)
+    assert save(member, folder, "--keep=1").returncode == 0
+    whole = list_archives(folder)[0]
+    enable_v2_authentication(member)
+
+    with without_v2_api(member, tmp_path) as closed:
+        assert save(closed, folder, "--keep=1").returncode == 1
+        with patient_client([closed.endpoint]) as client:
+            client.kv.put(b"v3", b"changed")
+        later = save(closed, folder, "--keep=1", "--incremental")
+        assert [archive.is_full for archive in list_archives(folder)] == [True, True, False]
+        assert LARGE.encode() in whole.path.read_bytes()
+        assert later.returncode == 1 and "has keys of the v2 API" in later.stderr
+        assert "etcd_backup_last_attempt_successful 0\n" in (folder / METRICS_NAME).read_text()
+
+        enable_v3_authentication(closed)
+        for words in ([], ["--incremental"]):
+            assert save(closed, folder, "--keep=1", "--user=root:pw", *words).returncode == 0
+        assert sum(archive.is_full for archive in list_archives(folder)) == 1
+        assert LARGE.encode() in list_archives(folder)[0].path.read_bytes()
 
 
 def test_the_v2_index_does_not_go_back(member, tmp_path):

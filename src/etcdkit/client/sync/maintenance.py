@@ -6,11 +6,12 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 from etcdkit.base.disk.files import open_private
 from etcdkit.base.display.reprs import describe
-from etcdkit.base.errors import EtcdError, NotLeader
+from etcdkit.base.errors import FAILED_PRECONDITION, EtcdError, NotLeader
 from etcdkit.client.core.attempts import leader_endpoints
 from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import Duration
@@ -175,7 +176,7 @@ class Maintenance:
                 return
         raise NotLeader
 
-    def save_snapshot(self, path: str | os.PathLike[str]) -> None:
+    def save_snapshot(self, path: str | os.PathLike[str], *, allow_missing_v2: bool = False) -> None:
         """Write the database of a member to a new file, from which `etcdutl snapshot restore` makes a cluster.
 
         ```python
@@ -184,16 +185,29 @@ class Maintenance:
 
         The file has that name only when it is on disk, and its checksum is right. Others cannot read it: it holds all
         values, and the hashes of passwords.
+
+        If only the v2 API has authentication, the member withholds its v2 keys and users. The file is then saved with
+        the v3 data, and EtcdError is raised, unless you pass `allow_missing_v2`.
         """
+        from etcdkit.storage.bolt.v2_trailer import lacks_withheld_store  # late: it imports hashlib
+
         part = f"{os.fspath(path)}.part"
         try:
             download_snapshot(borrow_rpc(self._client), part, USE_DEFAULT)
+            is_incomplete = lacks_withheld_store(Path(part))
             os.replace(part, path)
         except EtcdError as error:
             raise explain(error) from None
         finally:
             with suppress(FileNotFoundError):
                 os.unlink(part)
+        if is_incomplete and not allow_missing_v2:
+            raise EtcdError(
+                f"the v3 data is saved in {os.fspath(path)}, but the member has withheld its v2 keys and users, which "
+                "need a password. Enable v3 authentication, too. Or save them with `ETCDCTL_API=2 etcdctl backup`, and "
+                "pass allow_missing_v2=True",
+                FAILED_PRECONDITION,
+            )
 
     # -- downgrades: each returns the version that the cluster has now
 
