@@ -67,6 +67,8 @@ class Behavior(NamedTuple):
     prints_root_permissions: bool = False  # `role get root` shows all keys, even if the member sends no permissions
     hex_client_urls_name: str = "clientURLS"  # in `member list -w json --hex`
     has_hex_member_json: bool = False  # --hex applies to the JSON of all member commands, and changes only the ids
+    prints_cancel_reason: bool = False  # in `watch -w json`
+    prints_null_events: bool = False  # there, instead of an empty list
     alarm_line_end: str = " "
     draws_box_tables: bool = False  # with box-drawing characters, and without wrapping
     counts_live_keys: bool = False  # `snapshot status` counts keys that exist, not the records of all buckets
@@ -136,6 +138,8 @@ V3_7: Final = V3_6._replace(
     has_request_metrics=True,
     # Output of etcdctl and etcdutl
     has_hex_member_json=True,
+    prints_cancel_reason=True,
+    prints_null_events=True,
     alarm_line_end="",
     draws_box_tables=True,
     lock_timeout_seconds=10.0,

@@ -37,6 +37,7 @@ LINES = """
     get a z --min-mod-rev=3 --max-mod-rev=2
     get a --max-recv-bytes=5
     del x y --range
+    watch z a -w json
     role get root
     etcdutl snapshot status saved.db -w table
     etcdutl snapshot status saved.db -w json

@@ -147,6 +147,7 @@ From 3.6 on:
 From 3.7 on:
   Tables are drawn with box characters, and cells are not wrapped.
   --hex applies to the JSON of all member commands.
+  `watch -w json` adds CancelReason, and writes null instead of an empty list of events.
   The default of etcdutl's --timeout is 10 seconds.
 
 Help, logs, etcdkit's own commands and ETCDCTL_API=2 do not change. Commands that 3.6 has removed keep

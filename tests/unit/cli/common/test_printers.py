@@ -10,6 +10,7 @@ from base64 import b64encode
 import pytest
 from google.protobuf.message import Message
 
+from etcdkit.base.behavior import V3_6, V3_7
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
 from etcdkit.cli.common.printer.choice import make_printer
 from etcdkit.cli.common.printer.json import json_message
@@ -89,6 +90,15 @@ def test_json_of_pairs_and_events_has_exactly_the_fields_that_are_set(count):
     watched = {"Header": _as_go_struct(found.header), "Events": _as_go_struct(events)}
     expected = [_as_go_struct(found), watched | {"CompactRevision": 0, "Canceled": False, "Created": True}]
     assert out.getvalue().decode() == "".join(json.dumps(each, separators=(",", ":")) + "\n" for each in expected)
+
+
+@pytest.mark.parametrize(("behavior", "events", "end"), [(V3_6, "[]", ""), (V3_7, "null", ',"CancelReason":""')])
+def test_json_of_a_compacted_watch_follows_the_version(behavior, events, end):
+    out = io.BytesIO()
+    response = rpc.WatchResponse(canceled=True, compact_revision=3)
+    make_printer("json", out, hex_wanted=False, behavior=behavior).watch(response)
+    rest = f'"CompactRevision":3,"Canceled":true,"Created":false{end}'
+    assert out.getvalue().decode() == f'{{"Header":{{}},"Events":{events},{rest}}}\n'
 
 
 def test_json_of_nested_transactions() -> None:

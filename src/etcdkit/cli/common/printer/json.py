@@ -131,13 +131,18 @@ class JsonPrinter(Printer):
         self.line(b"")
 
     def watch(self, response: rpc.WatchResponse) -> None:
+        is_refused = response.created and response.canceled
+        if is_refused:
+            response = type(response)(canceled=True)  # Go's client makes its own response of a refusal.
+        is_null = is_refused or (self.behavior.prints_null_events and not response.events)
         # One write: a signal is the usual end of a watch, and must not leave half a line.
         line = bytearray(f'{{"Header":{{{",".join(_header_members(response.header))}}},"Events":'.encode())
-        for piece in _list_pieces(response.events, json_event):
+        for piece in ["null"] if is_null else _list_pieces(response.events, json_event):
             line += piece.encode()
+        reason = f',"CancelReason":{json_string(response.cancel_reason)}' if self.behavior.prints_cancel_reason else ""
         line += (
             f',"CompactRevision":{response.compact_revision},'
-            f'"Canceled":{_boolean(response.canceled)},"Created":{_boolean(response.created)}}}\n'
+            f'"Canceled":{_boolean(response.canceled)},"Created":{_boolean(response.created)}{reason}}}\n'
         ).encode()
         self._out.write(line)
 
