@@ -27,6 +27,8 @@ from etcdkit import (
     value,
 )
 from etcdkit.client.rpc import method
+from etcdkit.client.sync import places
+from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.testing import EtcdServer
 from tests.support.client_halves import (
@@ -274,6 +276,35 @@ async def test_other_keys_below_the_name_are_no_holders(client, other):
     other.put("it/694d7b1c2a3f0e01", "a holder")
     other.put("it/694d7b1c2a3f0e01", "that was overwritten without its lease")
     assert await acquire(client.lock("it"), blocking=False) is False
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+def test_many_other_keys_cost_few_sorted_pages(other, monkeypatch, is_compacted):
+    monkeypatch.setattr(places, "PAGE_KEYS_MAX", 4)
+    prefix, read, sorted_pages = other.space.namespace + b"it/", Wait.read, []
+
+    def noting_read(wait, request, *checks):
+        if request.sort_target:
+            sorted_pages.append(request.limit)
+        elif is_compacted and request.revision:
+            other.maintenance.compact(other.put("elsewhere", "1"))
+        return read(wait, request, *checks)
+
+    def read_values(count, own=None):
+        sorted_pages.clear()
+        _, found = places.read_places(Wait(other), prefix, count, own)
+        assert (len(sorted_pages) > 1) == is_compacted
+        return b"".join(kv.value for kv in found)
+
+    monkeypatch.setattr(Wait, "read", noting_read)
+    leases, own = sorted(other.grant_lease(TTL) for _ in range(4)), {}
+    for name, at in zip("abcd", (2, 0, 3, 1), strict=True):  # not in the order of the keys
+        for number in range(6):
+            other.put(f"it/{number}{name}-other", "plain")
+        own[name] = (prefix + b"%x" % leases[at], other.put(f"it/{leases[at]:x}", name, lease=leases[at]))
+
+    assert (read_values(1), read_values(3), read_values(5)) == (b"a", b"abc", b"abcd")
+    assert (read_values(1, own["c"]), read_values(2, own["d"]), read_values(1, own["a"])) == (b"b", b"cb", b"")
 
 
 @in_loop

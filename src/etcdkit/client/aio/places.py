@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import AsyncGenerator
-from contextlib import closing
+from contextlib import closing, suppress
+from copy import copy
 from typing import Final
 
+from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
@@ -43,12 +45,9 @@ async def read_places(
     order = rpc.RangeRequest.DESCEND if own else rpc.RangeRequest.ASCEND
     request = range_request(prefix, prefix=True, limit=count, sort_order=order, sort_target=rpc.RangeRequest.CREATE)
     request.max_create_revision = own[1] - 1 if own else 0
-    checks = [range_request(own[0], keys_only=True)] if own else []
     headers, places = [], []
     while True:
-        header, (page, *checked) = await wait.read(request, *checks)
-        if own and [kv.create_revision for kv in checked[0].kvs] != [own[1]]:
-            raise LeaseLost
+        header, page = await _read_page(wait, request, own)
         headers.append(header)
         places += [kv for kv in page.kvs if is_place(prefix, kv)]
         if len(places) >= count or len(page.kvs) < request.limit:
@@ -58,6 +57,41 @@ async def read_places(
         else:
             request.min_create_revision = page.kvs[-1].create_revision + 1
         request.limit = min(request.limit * PAGE_GROWTH, PAGE_KEYS_MAX)
+        # Each sorted page costs the member a pass over all keys. Pages in the order of the keys cost one together.
+        if request.limit == PAGE_KEYS_MAX:
+            with suppress(Compacted, FutureRev):  # a sorted page comes next, so compactions cannot stop the search
+                header, found = await _read_all_places(wait, prefix, own)
+                if own:
+                    found = [kv for kv in reversed(found) if kv.create_revision < own[1]]
+                return header, found[:count]
+
+
+async def _read_all_places(
+    wait: AsyncWait, prefix: bytes, own: tuple[bytes, int] | None
+) -> tuple[rpc.ResponseHeader, list[kv_pb2.KeyValue]]:
+    """Return the places at the header's revision, in the order of their creation."""
+    request = range_request(prefix, prefix=True, limit=PAGE_KEYS_MAX)
+    header, page = await _read_page(wait, request, own)
+    request.revision = header.revision
+    places = []
+    while True:
+        # A message of a page would keep the whole page in memory.
+        places += [copy(kv) for kv in page.kvs if is_place(prefix, kv)]
+        if not page.more:
+            return header, sorted(places, key=lambda kv: kv.create_revision)
+        request.key = page.kvs[-1].key + b"\0"
+        _, page = await _read_page(wait, request, own)
+
+
+async def _read_page(
+    wait: AsyncWait, request: rpc.RangeRequest, own: tuple[bytes, int] | None
+) -> tuple[rpc.ResponseHeader, rpc.RangeResponse]:
+    """Raise LeaseLost if the own place is gone."""
+    checks = [range_request(own[0], keys_only=True)] if own else []
+    header, (page, *checked) = await wait.read(request, *checks)
+    if own and [kv.create_revision for kv in checked[0].kvs] != [own[1]]:
+        raise LeaseLost
+    return header, page
 
 
 class AsyncPlace(AsyncHold):
