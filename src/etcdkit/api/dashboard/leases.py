@@ -64,11 +64,16 @@ async def list_leases(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
         known, next_key = await _find_leased_keys(calls, rights, from_key)
     ids = sorted(known)[start : start + LEASES_SEARCHED_MAX]
     found: list[_Lease] = []
+    matching: list[_Lease] = []
     for at in range(0, len(ids), LEASES_MAX):
-        found += await asyncio.gather(*(_ask(calls, each, known[each], rights) for each in ids[at : at + LEASES_MAX]))
+        asked = await asyncio.gather(*(_ask(calls, each, known[each], rights) for each in ids[at : at + LEASES_MAX]))
+        found += asked
+        matching += [lease for lease in asked if lease.left != _GONE and _has_text(lease, text)]
+        # Only the first page looks for locks beyond its own leases, so that paging asks for no lease again and again.
+        if start and len(matching) >= LEASES_MAX:
+            break
     living = [lease for lease in found if lease.left != _GONE]
-    matching = [lease for lease in living if any(text in it.lower() for it in (b"%x" % lease.id, *lease.keys))]
-    end = start + (ids.index(matching[LEASES_MAX].id) if len(matching) > LEASES_MAX else len(ids))
+    end = start + (ids.index(matching[LEASES_MAX].id) if len(matching) > LEASES_MAX else len(found))
     queues = await asyncio.gather(*(_read_queue(calls, name) for name in _find_queues(living)))
     return {
         "count": len(known),
@@ -139,6 +144,10 @@ async def _ask(calls: ClusterCalls, lease: int, known_keys: list[bytes], rights:
     # Older releases of etcd list all keys to everybody.
     keys = sorted(key for key in answer.keys if rights is None or rights.may_read(key))
     return _Lease(lease, answer.TTL, answer.grantedTTL, keys, has_hidden_keys=len(keys) < len(answer.keys))
+
+
+def _has_text(lease: _Lease, text: bytes) -> bool:
+    return any(text in it.lower() for it in (b"%x" % lease.id, *lease.keys))
 
 
 def _describe(lease: _Lease, rights: Rights | None, shown: list[bytes]) -> dict[str, Any]:

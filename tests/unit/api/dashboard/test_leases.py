@@ -5,6 +5,7 @@ from pathlib import Path
 
 from etcdkit.api.dashboard import leases
 from etcdkit.api.dashboard.access import Rights
+from etcdkit.api.dashboard.fields import encode
 from etcdkit.api.dashboard.leases import list_leases, revoke_lease
 from etcdkit.api.dashboard.member_calls import MemberCalls
 from etcdkit.client.rpc import method
@@ -49,6 +50,27 @@ def test_locks_are_searched_beyond_the_leases_that_are_shown(tmp_path, monkeypat
         monkeypatch.setattr(leases, "LEASES_SEARCHED_MAX", 4)
         answer = await list_leases(calls, fields())
         assert (answer["searched"], answer["count"]) == (4, 5)
+
+    with_member(tmp_path, scenario)
+
+
+def test_later_pages_ask_only_for_the_leases_that_fill_them(tmp_path, monkeypatch):
+    monkeypatch.setattr(leases, "LEASES_MAX", 2)
+
+    async def read_pages(calls, **asked):
+        pages = [await list_leases(calls, fields(**asked))]
+        while pages[-1]["next"]:
+            pages.append(await list_leases(calls, fields(**asked, **pages[-1]["next"])))
+        return [("".join(one["id"] for one in page["leases"]), page["searched"], len(page["locks"])) for page in pages]
+
+    async def scenario(calls):
+        for lease in range(1, 10):
+            await calls.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=600, ID=lease))
+        for lease in (1, 2, 4, 6, 7, 9):
+            await calls.call(method.KV_PUT, rpc.PutRequest(key=b"lock%d/%d" % (lease, lease), lease=lease))
+
+        assert await read_pages(calls) == [("12", 9, 6), ("34", 2, 1), ("56", 2, 1), ("78", 2, 1), ("9", 1, 1)]
+        assert await read_pages(calls, text=encode(b"lock")) == [("12", 9, 6), ("46", 4, 3), ("79", 3, 2)]
 
     with_member(tmp_path, scenario)
 
