@@ -33,8 +33,7 @@ def main(arguments: list[str]) -> int:
     options = parse(arguments)
     tables = [[row for row in table if options.only.search(row.name)] for table in TABLES]
     shape = draw_shape(options.seed)
-    if options.quick:
-        shape = replace(shape, scale=QUICK_SCALE)
+    shape = replace(shape, scale=(QUICK_SCALE if options.quick else shape.scale) * options.scale)
     signal.signal(signal.SIGTERM, end_as_by_ctrl_c)
     print(f"{shape}\n\n{report.heading()}", flush=True)
     results, begin = [], time.monotonic()
@@ -77,6 +76,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         help="the folder with python, etcd, etcdctl and etcdutl of another installation",
     )
     parser.add_argument("--turns", type=positive, default=TURNS_DEFAULT, metavar="N", help="of each row; default 3")
+    parser.add_argument("--scale", type=positive, default=1, metavar="N", help="multiplies all sizes; default 1")
     parser.add_argument("--quick", action="store_true", help="one turn of a fiftieth: shows that it works, no more")
     parser.add_argument("--dir", metavar="FOLDER", help="where to make the temporary folder; a real disk, not a tmpfs")
     parser.add_argument("--write", action="store_true", help="put the results into SWEEP.md and the manual")

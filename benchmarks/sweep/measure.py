@@ -21,6 +21,8 @@ COMMIT_SECONDS: Final = 1.15
 SETTLE_SECONDS: Final = 0.002
 # The difference of two whole processes is not more exact than this share of one.
 COMMAND_PRECISION: Final = 0.03
+# The spread of so many cheapest turns shows how far the cheapest one can be trusted.
+SPREAD_TURNS: Final = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,6 +31,8 @@ class Result:
     sizes: tuple[int, int]
     # For each side that has the feature, the CPU time of a turn at both sizes.
     seconds: dict[str, tuple[float, float]] = field(default_factory=dict)
+    # By so much our smaller figure may be too low, where it is the difference of two whole processes.
+    noise_seconds: float = 0.0
     failure: str = ""
 
 
@@ -73,7 +77,8 @@ def measure(row: Row[Any], lab: Lab, shape: Shape, turns: int) -> Result:
         return Result(row=row, sizes=sizes, failure=f"an answer has the wrong form: {error!r}")
     sides = dict.fromkeys(side for side, _ in series)
     seconds = {side: (_cost(row, series, side, sizes[0]), _cost(row, series, side, sizes[1])) for side in sides}
-    return Result(row=row, sizes=sizes, seconds=seconds)
+    noise = _noise(series, small) if row.cost is Cost.COMMAND and OURS in sides else 0.0
+    return Result(row=row, sizes=sizes, seconds=seconds, noise_seconds=noise)
 
 
 def _prepare(row: Row[Any], case: Case, number: int) -> _Turn:
@@ -113,3 +118,8 @@ def _cost(row: Row[Any], series: dict[tuple[str, int], _Series], side: str, size
         start = min(series[side, 1].seconds)
         return max(min(seconds) - start, start * COMMAND_PRECISION)
     return min(seconds) if row.cost is Cost.START else statistics.median(seconds)
+
+
+def _noise(series: dict[tuple[str, int], _Series], size: int) -> float:
+    starts, turns = (sorted(series[OURS, one].seconds)[:SPREAD_TURNS] for one in (1, size))
+    return max(starts[-1] - starts[0], turns[-1] - turns[0], starts[0] * COMMAND_PRECISION)

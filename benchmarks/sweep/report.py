@@ -42,6 +42,11 @@ def growth_of(result: Result) -> float:
     return large / small
 
 
+def _least_growth_of(result: Result) -> float:
+    small, large = result.seconds[OURS]
+    return large / (small + result.noise_seconds)
+
+
 def compared(results: Sequence[Result], *, starts: bool = False) -> list[Result]:
     return [one for one in results if ratios_of(one) and (one.row.cost is Cost.START) == starts]
 
@@ -64,13 +69,22 @@ def summary(results: Sequence[Result]) -> list[str]:
         lines.append("Worst: " + "; ".join(f"{one.row.name} {_both(ratios_of(one))}" for one in worst) + ".")
     if starts := compared(results, starts=True):
         lines.append("Starts: " + "; ".join(f"{one.row.name} {_both(ratios_of(one))}" for one in starts) + ".")
-    steep = [
-        f"{one.row.name} {growth_of(one):.1f}{' (a sort)' if one.row.is_sort else ''}"
-        for one in results
-        if OURS in one.seconds and growth_of(one) > GROWTH_MAX
-    ]
-    lines.append(f"Growth above {GROWTH_MAX:.0f}: {'; '.join(steep) or 'none'}.")
-    return lines + [f"Failed: {one.row.name}: {one.failure}" for one in results if one.failure]
+    return lines + _growth_lines(results) + [f"Failed: {one.row.name}: {one.failure}" for one in results if one.failure]
+
+
+def _growth_lines(results: Sequence[Result]) -> list[str]:
+    steep, unsure = [], []
+    for one in results:
+        if OURS not in one.seconds or growth_of(one) <= GROWTH_MAX:
+            continue
+        if _least_growth_of(one) > GROWTH_MAX:
+            steep.append(f"{one.row.name} {growth_of(one):.1f}{' (a sort)' if one.row.is_sort else ''}")
+        else:
+            unsure.append(f"{one.row.name} {growth_of(one):.1f}, or as little as {_least_growth_of(one):.1f}")
+    lines = [f"Growth above {GROWTH_MAX:.0f}: {'; '.join(steep) or 'none'}."]
+    if unsure:
+        lines.append(f"Growth that the noise of a start leaves open: {'; '.join(unsure)}.")
+    return lines
 
 
 def _fastest_peers(result: Result) -> list[str]:

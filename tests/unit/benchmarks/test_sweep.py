@@ -4,6 +4,7 @@ import shutil
 import sys
 from contextlib import ExitStack
 from dataclasses import replace
+from itertools import repeat
 from pathlib import Path
 
 import pytest
@@ -64,6 +65,27 @@ def test_a_command_is_measured_without_its_start(lab):
     row = costing(lambda case: 50 + case.size * 2 if case.side == OURS else 5 + case.size, Cost.COMMAND)
 
     assert measure(row, lab, SHAPE, 2).seconds == {OURS: (20, 218), "3.7.4": (10, 109)}
+
+
+@pytest.mark.parametrize(
+    ("large", "lines"),
+    [
+        (160, ["Growth above 12: none."]),
+        (
+            210,
+            [
+                "Growth above 12: none.",
+                "Growth that the noise of a start leaves open: made-up 22.0, or as little as 10.0.",
+            ],
+        ),
+        (300, ["Growth above 12: made-up 40.0."]),
+    ],
+)
+def test_the_noise_of_a_start_is_told_from_growth(lab, large, lines):
+    turns = {1: iter([100, 100, 106, 103, 150]), 11: repeat(105), 110: repeat(large)}  # the first is the warm-up
+    row = replace(costing(lambda case: next(turns[case.size]), Cost.COMMAND), peers=NO_PEER)
+
+    assert report.summary([measure(row, lab, SHAPE, 4)]) == lines
 
 
 def test_a_row_that_ours_lacks_is_shown_and_not_counted(lab):
