@@ -37,9 +37,9 @@ class _Found(NamedTuple):
     def name(self) -> str:
         return self.member.name or f"{self.member.ID:x}"
 
-    @property
-    def voice(self) -> Voice:
-        return Voice(self.name, not self.member.isLearner, self.status is not None, self.is_unknown)
+    def voice(self, leader: int) -> Voice:
+        is_cut_off = self.status is not None and self.status.leader == 0 and leader != 0
+        return Voice(self.name, not self.member.isLearner, self.status is not None, self.is_unknown, is_cut_off)
 
 
 async def list_members(calls: ClusterCalls) -> Sequence[rpc.Member]:
@@ -66,7 +66,7 @@ async def overview(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     answers = [each.status for each in found if each.status is not None]
     # A member that is cut off may name an old leader, or none: the one with the newest entries counts.
     newest = max(answers, key=lambda it: (it.raftTerm, it.raftIndex, it.leader != 0), default=rpc.StatusResponse())
-    voices = [each.voice for each in found]
+    voices = [each.voice(newest.leader) for each in found]
     names = sorted({_ALARMS.get(alarm.alarm, "UNKNOWN") for alarm in alarms})
     verdict = judge(voices, has_leader=newest.leader != 0, alarms=names, has_committed=has_committed, split=split)
     index = max((status.raftIndex for status in answers), default=0)
@@ -106,7 +106,7 @@ def _describe(
     found: _Found, voices: Sequence[Voice], alarms: Sequence[rpc.AlarmMember], leader: int, index: int
 ) -> dict[str, Any]:
     member, status = found.member, found.status or rpc.StatusResponse()
-    voice = found.voice
+    voice = found.voice(leader)
     numbers = read_numbers(found.metrics)
     is_leader = member.ID == leader and found.status is not None
     lag = max(0, index - (status.raftAppliedIndex or status.raftIndex))

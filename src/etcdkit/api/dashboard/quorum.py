@@ -2,6 +2,7 @@
 
 3 voters, all answer     Healthy: tolerates 1 failure
 3 voters, 2 answer       Degraded: m3 does not answer; tolerates 0 more failures
+3 voters, 1 cut off      Degraded: m3 has no leader; tolerates 0 more failures
 3 voters, 1 answers      No quorum: ...
 """
 
@@ -24,6 +25,7 @@ class Voice(NamedTuple):
     votes: bool
     answers: bool
     is_unknown: bool = False  # only other members answer at its addresses
+    is_cut_off: bool = False  # it answers, but has no leader, although others have one
 
 
 class Verdict(NamedTuple):
@@ -37,7 +39,9 @@ def spare(voters: int, answering: int) -> int:
 
 
 def has_quorum(members: Sequence[Voice]) -> bool:
-    return spare(*_count(members)) >= 0
+    """Return whether enough voters answer to elect a leader."""
+    voters = [member for member in members if member.votes]
+    return spare(len(voters), sum(member.answers for member in voters)) >= 0
 
 
 def judge(
@@ -51,28 +55,29 @@ def judge(
     """Return the sentence with which the page begins. `split` says why the endpoints are separate clusters."""
     if split:
         return Verdict(BAD, f"Split brain: {split}")
-    voters, answering = _count(members)
+    voters, working = _count(members)
     silent = [member.name for member in members if not member.answers]
-    left = spare(voters, answering)
+    left = spare(voters, working)
     unknown = [member.name for member in members if member.is_unknown]
-    if unknown or (left < 0 and has_committed):
+    if unknown or (has_committed and not has_quorum(members)):
         text = f"Health unknown: the cluster has a quorum, but {_list(silent or unknown)} cannot be reached from here"
         if unknown:
             text = f"Health unknown: other members answer in place of {_list(unknown)}"
         if alarms:
             return Verdict(BAD, f"{text}. Alarm: {_list(alarms)}")
         return Verdict(WARN, text) if has_leader else Verdict(BAD, f"{text}. No leader is known")
-    if left < 0:
+    if not has_quorum(members):
         return Verdict(BAD, f"No quorum: {_list(silent)} {_does(silent)} not answer. Nothing can be written.")
-    if not has_leader:
+    if not has_leader or left < 0:
         return Verdict(BAD, "No leader. Nothing can be written until the members have elected one.")
     if "CORRUPT" in alarms:
         return Verdict(BAD, "The members' data differ (alarm CORRUPT). Repair the member that raised it.")
     if "NOSPACE" in alarms:
         return Verdict(BAD, "The space quota is used up (alarm NOSPACE). Only reads and deletions work.")
-    if silent:
-        tolerance = _tolerance(left, is_further=True)
-        return Verdict(WARN, f"Degraded: {_list(silent)} {_does(silent)} not answer; {tolerance}")
+    troubles = [f"{_list(silent)} {_does(silent)} not answer"] if silent else []
+    troubles += [f"{member.name} has no leader" for member in members if member.is_cut_off]
+    if troubles:
+        return Verdict(WARN, f"Degraded: {'; '.join(troubles)}; {_tolerance(left, is_further=True)}")
     if voters == 1:
         return Verdict(GOOD, f"Healthy: single voter, {_tolerance(left)}")
     return Verdict(GOOD if left else WARN, f"Healthy: {_tolerance(left)}")
@@ -109,18 +114,19 @@ def after_addition(members: Sequence[Voice]) -> Verdict:
 
 
 def _after(members: Sequence[Voice]) -> Verdict:
-    voters, answering = _count(members)
-    left = spare(voters, answering)
+    voters, working = _count(members)
+    left = spare(voters, working)
     vote = f"{voters} members vote" if voters != 1 else "one member votes"
     if left < 0:
-        missing = f"{answering} of them answer" if answering != 1 else "only one of them answers"
+        missing = f"{working} of them work" if working != 1 else "only one of them works"
         return Verdict(BAD, f"{vote}, but {missing}: the cluster loses its quorum, and nothing can be written.")
     return Verdict(GOOD if left else WARN, f"{vote}. The cluster {_tolerance(left)}.")
 
 
 def _count(members: Sequence[Voice]) -> tuple[int, int]:
+    """Return the number of voters, and of those that work."""
     voters = [member for member in members if member.votes]
-    return len(voters), sum(member.answers for member in voters)
+    return len(voters), sum(member.answers and not member.is_cut_off for member in voters)
 
 
 def _tolerance(count: int, *, is_further: bool = False) -> str:

@@ -75,3 +75,33 @@ def test_only_a_quorum_with_a_leader_shows_that_a_member_is_up_to_date(indexes, 
     rows = asyncio.run(overview(Survivors(indexes, leader), fields()))["members"][: len(indexes)]
 
     assert [(row["lag"], row["is_lag_exact"]) for row in rows] == [(lag, is_exact) for lag in lags]
+
+
+def overview_of(leaders):
+    """The first members answer, and name these leaders."""
+    calls = Survivors([9] * len(leaders), 0)
+    for status, leader in zip(calls.statuses, leaders, strict=True):
+        status.leader = leader
+    return asyncio.run(overview(calls, fields()))
+
+
+@pytest.mark.parametrize(
+    ("leaders", "text"),
+    [
+        ([1, 1, 1, 1, 1], "Healthy: tolerates 2 failures"),
+        ([1, 1, 1, 1, 0], "Degraded: m5 has no leader; tolerates 1 more failure"),
+        ([1, 1, 1, 0], "Degraded: m5 does not answer; m4 has no leader; tolerates 0 more failures"),
+        ([1, 0, 0, 0, 0], "No leader. Nothing can be written until the members have elected one."),
+        ([0, 0, 0, 0, 0], "No leader. Nothing can be written until the members have elected one."),
+    ],
+)
+def test_a_member_that_answers_without_a_leader_is_not_healthy(leaders, text):
+    found = overview_of(leaders)
+
+    assert (found["verdict"]["text"], found["next_step"]) == (text, "")
+
+
+def test_a_removal_does_not_count_on_members_that_are_cut_off():
+    removals = [row["after_removal"]["tone"] for row in overview_of([1, 1, 1, 0, 0])["members"]]
+
+    assert removals == ["bad", "bad", "bad", "warn", "warn"]
