@@ -137,9 +137,9 @@ def test_a_lock_waiter_logs_in_again_if_the_grpc_proxy_ends_its_watch(tmp_path):
     etcd, proxy = ours_binary("etcd"), f"127.0.0.1:{free_port()}"
     login = {"user": "root", "password": "pw", "timeout": PATIENCE_SECONDS}
 
-    def is_watched():
+    def are_both_watching():
         with urlopen(f"{member.client_url}/metrics") as response:
-            return b"\netcd_debugging_mvcc_watcher_total 1\n" in response.read()
+            return b"\netcd_debugging_mvcc_watcher_total 2\n" in response.read()
 
     with start_etcd(tmp_path, binary=etcd, flags=CHEAP) as member, ThreadPoolExecutor() as threads:
         flags = ["grpc-proxy", "start", f"--listen-addr={proxy}", f"--endpoints={member.endpoint}"]
@@ -151,7 +151,7 @@ def test_a_lock_waiter_logs_in_again_if_the_grpc_proxy_ends_its_watch(tmp_path):
         ):
             with holder.lock("job"):
                 acquired = threads.submit(waiter.lock("job").acquire, timeout=PATIENCE_SECONDS)
-                wait_until(is_watched, "the waiter watches")
+                wait_until(are_both_watching, "the holder and the waiter watch")
                 enable_authentication(admin)
             assert acquired.result()
 
