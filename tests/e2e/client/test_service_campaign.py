@@ -68,16 +68,20 @@ class Instances:
 
 
 def find_leading_instance(instances, client):
+    """Return the leader once it has written: until then, it may not know that it leads."""
+
     def find():
-        leader = surely(client.election("leader").leader)
-        return next((each for each in instances.processes if leader and leader.text == str(each.pid)), None)
+        written, leader = surely(lambda: client.get("led")), surely(client.election("leader").leader)
+        if not (written and leader and int(written.text) == leader.create_revision):
+            return None
+        return next((each for each in instances.processes if leader.text == str(each.pid)), None)
 
     return wait_until(find, "an instance leads")
 
 
 def trouble(fault, cluster, instances, client, rng):
     if fault == "pause instance":
-        process, refusals = find_leading_instance(instances, client), instances.count_refusals()
+        refusals, process = instances.count_refusals(), find_leading_instance(instances, client)
         process.send_signal(signal.SIGSTOP)
         wait_until(lambda: find_leading_instance(instances, client) is not process, "another instance leads")
         process.send_signal(signal.SIGCONT)
@@ -96,6 +100,16 @@ def trouble(fault, cluster, instances, client, rng):
         for member in members:
             getattr(member, {"kill": "start", "pause": "resume", "cut": "heal"}[harm])()
     time.sleep(FAULT_SECONDS if IS_LONG else 0.0)
+
+
+def wait_for_next_job(client):
+    """Wait until a job is finished that is not due yet."""
+    now = time.time()
+
+    def is_finished():
+        return any(float(kv.name.removeprefix("finished/")) > now for kv in client.scan("finished/"))
+
+    wait_until(is_finished, "the schedule goes on", ignoring=EtcdError)
 
 
 def read_puts(client, prefix):
@@ -123,13 +137,14 @@ def test_each_due_time_is_finished_once_while_instances_and_members_fail(program
     with EtcdCluster(executable=find_executable(program)) as cluster, Client(cluster.endpoints) as client:
         with closing(Instances(cluster, tmp_path)) as instances:
             wait_until(lambda: all(instances.outputs()), "all instances run")
+            wait_for_next_job(client)
             began_at = time.time()
             for fault_count, fault in enumerate(cycle(faults), 1):
                 trouble(fault, cluster, instances, client, rng)
                 if fault_count >= len(faults) and time.time() > began_at + (DUE_TIMES + 1) * PERIOD_SECONDS:
                     break
-            before = surely(lambda: client.count("finished/"))
-            wait_until(lambda: surely(lambda: client.count("finished/")) > before + 2, "the schedule goes on")
+            for _ in range(3):
+                wait_for_next_job(client)
             assert all(process.poll() is None for process in instances.processes)
         queue = client.queue("jobs", attempts=1_000)
         while surely(queue.count):
