@@ -16,16 +16,11 @@ pytestmark = pytest.mark.slow(order=4)
 HEALTHY = "document.querySelector('.verdict.good')?.innerText === 'Healthy: tolerates 1 failure'"
 IS_GREY = "getComputedStyle(document.querySelector('main')).filter === 'grayscale(1)'"
 RAW_ERRORS = ("Failed to fetch", "deadline exceeded", "connection error", "desc =", "`")
-# The page's own clock measures from the last pulse to the mark, so a slow test does not count.
-TIME_THE_MARK = """{
-  const real = fetch;
-  fetch = (url, options) => real(url, options).then((response) => {
-    if (url === "api/pulse") window.answeredAt = performance.now();
-    return response;
-  });
-  const note = () => document.body.dataset.age === "silent" && (window.delay ??= performance.now() - answeredAt);
-  new MutationObserver(note).observe(document.body, { attributes: true });
-}"""
+# The page sends the event "late" after each answer. Timers keep their order, also in a browser that stands still.
+TIME_THE_MARK = """document.addEventListener("late", () => {
+  clearTimeout(window.limit);
+  window.limit = setTimeout(() => (window.isOverdue ||= document.body.dataset.age !== "silent"), 5000);
+})"""
 # Otherwise etcdctl would go on with another member, and miss nothing.
 HOLD_WATCHES = """{
   const real = fetch;
@@ -56,12 +51,11 @@ def test_a_member_that_hangs_is_not_healthy(browser, clusters):
     first, second, third = clusters("ours").members
     page = browser.open(f"{first.client_url}/dashboard/")
     page.run(TIME_THE_MARK)
-    page.wait(f"{HEALTHY} && window.answeredAt && document.body.dataset.age !== 'silent'")
-    page.run("window.delay = undefined")
+    page.wait(f"{HEALTHY} && window.limit && document.body.dataset.age !== 'silent'")
     with first.running.paused():
         third.kill()
         page.wait_text("Unknown. Last known: Healthy")
-        assert page.run("delay") < 5000
+        assert not page.run("window.isOverdue")
         assert "This is what the page knew at" in page.text and page.run(IS_GREY)
 
         other = browser.open(page.run("document.querySelector('#outdated a').href"))

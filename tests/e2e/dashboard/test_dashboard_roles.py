@@ -53,6 +53,7 @@ def open_as_alice(stack, browser, cluster, view):
     else:
         page = browser.open(stack.enter_context(lent(member.endpoint, "--user=alice:wonder")))
     page.wait_text("Healthy")
+    page.wait("document.body.classList.contains('not-root')")  # The first view does not wait long for her roles.
     walk.go(page, view)
     return page
 
