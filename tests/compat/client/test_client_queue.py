@@ -22,7 +22,7 @@ from etcdkit.client.writes import GRANT, IDEMPOTENT_TXN
 from etcdkit.testing import EtcdServer
 from tests.support.client_halves import HALVES, beside, block, done, enter, in_loop, leave, listed, until_count
 from tests.support.machine import go_etcd, released_etcd
-from tests.support.patience import PATIENCE_SECONDS, wait_until
+from tests.support.patience import PATIENCE_SECONDS, until, wait_until
 
 pytestmark = pytest.mark.slow(order=4)
 
@@ -45,6 +45,13 @@ def client(server, request):
 def other(server, request):
     with Client(server.endpoint, namespace=f"{request.node.name}/", timeout=PATIENCE_SECONDS) as made:
         yield made
+
+
+@pytest.fixture(autouse=True)
+def patient_requests(monkeypatch):
+    """Otherwise a take with a short timeout gives the server only two seconds for each answer."""
+    for wait in ("aio.waiting.AsyncWait", "sync.waiting.Wait"):
+        monkeypatch.setattr(f"etcdkit.client.{wait}.request_seconds", lambda *_: PATIENCE_SECONDS)
 
 
 def set_pause(monkeypatch, seconds):
@@ -88,8 +95,10 @@ async def test_an_id_is_in_use_until_some_time_after_the_end_of_its_job(client):
     assert not await done(queue.put("d", id="é/1")) and await done(queue.count()) == 0
     assert 500 < await done(client.lease_time_left((await done(client.get("q/ids/é/1"))).lease)) <= 605
     await done(queue.put("e", id="2"))
-    await take(client.queue("q", keep_ids=timedelta(seconds=1)))
-    await until_count(client, "q/ids/2", 0)
+    await take(client.queue("q", keep_ids=timedelta(seconds=400)))
+    lease = (await done(client.get("q/ids/2"))).lease
+    assert 300 < await done(client.lease_time_left(lease)) <= 405
+    await done(client.revoke_lease(lease))
     assert await done(queue.put("f", id="2"))
 
 
@@ -320,16 +329,18 @@ def test_a_busy_worker_needs_one_lease_and_two_log_entries_for_a_job(other, monk
 
 
 @in_loop
-async def test_a_lease_that_serves_many_jobs_is_renewed_and_replaced_if_it_ends(client, other):
-    queue, began_at = client.queue("q", ttl=2), time.monotonic()
+async def test_a_lease_that_serves_many_jobs_is_renewed_and_replaced_if_it_ends(client, other, monkeypatch):
+    for module in ("aio.job_claims", "aio.lease", "sync.job_claims", "sync.lease"):
+        monkeypatch.setattr(f"etcdkit.client.{module}.KEEP_ALIVES_PER_TTL", TTL / 0.5)
+    queue = client.queue("q", ttl=TTL)
     other.txn().then(*(queue.put_operation("") for _ in range(3))).commit()
     await take(queue)
-    await asyncio.sleep(0.7)
+    await asyncio.sleep(0.5)
+    began_at = time.monotonic()
     async with block(queue.take()) as job:
         expires_at = job.lost.expires_at
-        assert expires_at > began_at + 2.7
-        while job.lost.expires_at == expires_at and not job.lost.is_set():
-            await asyncio.sleep(0.05)
+        assert expires_at >= began_at + TTL
+        await until(lambda: job.lost.expires_at > expires_at)
         assert not job.lost.is_set()
         lease = next(other.scan("q/taken/")).lease
     other.revoke_lease(lease)

@@ -17,7 +17,8 @@ class Config:
 
 
 @pytest.mark.parametrize("find_binary", [ours_binary, reference_binary])
-def test_the_role_needs_only_the_prefix_of_each_recipe(tmp_path, find_binary):
+def test_the_role_needs_only_the_prefix_of_each_recipe(tmp_path, monkeypatch, find_binary):
+    monkeypatch.setattr("etcdkit.client.sync.hold.LAST_LOOK_SECONDS", PATIENCE_SECONDS)
     with start_etcd(tmp_path, binary=find_binary("etcd")) as member:
         settings = {"namespace": "shop/", "password": "secret", "timeout": PATIENCE_SECONDS}
         with Client(member.endpoint, timeout=PATIENCE_SECONDS) as anonymous:

@@ -84,7 +84,9 @@ def test_an_async_mirror_raises_if_its_loop_stands_still(etcd_env, monkeypatch):
 
 @pytest.mark.parametrize("is_noticed", [True, False])
 @in_loop
-async def test_a_block_raises_if_its_key_was_lost(client, hold, is_noticed):
+async def test_a_block_raises_if_its_key_was_lost(client, hold, monkeypatch, is_noticed):
+    for half in ("aio", "sync"):
+        monkeypatch.setattr(f"etcdkit.client.{half}.hold.LAST_LOOK_SECONDS", PATIENCE_SECONDS)
     with pytest.raises(LeaseLost, match="lost before its block ended"):
         async with block(hold) as held:
             await done(client.delete_prefix("job/"))

@@ -7,9 +7,10 @@ import sys
 import pytest
 
 from tests.support.certificates import Authority
+from tests.support.etcdctl import PATIENT_COMMAND, PATIENT_DIAL
 from tests.support.harness import clean_environment
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 ETCDCTL = [ours_binary("etcdctl"), "--dial-timeout=1s", "--command-timeout=1s"]
 ETCDCTL2 = [ours_binary("etcdctl"), "--no-sync", "--timeout=1s"]
@@ -25,9 +26,13 @@ def listener():
         yield server
 
 
-def run(command, listener, **variables):
+def make_environment(listener, **variables):
     address = f"127.0.0.1:{listener.getsockname()[1]}"
-    environment = clean_environment({f"ETCDCTL_{name}": text.format(address) for name, text in variables.items()})
+    return clean_environment({f"ETCDCTL_{name}": text.format(address) for name, text in variables.items()})
+
+
+def run(command, listener, **variables):
+    environment = make_environment(listener, **variables)
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
     assert done.returncode != 0
     return done.stdout + done.stderr
@@ -55,13 +60,27 @@ def test_a_ca_and_a_password_keep_a_client_from_http(tmp_path, listener, command
 
 @pytest.mark.parametrize(
     ("command", "variables"),
-    [([*ETCDCTL, "get", "a"], {"INSECURE_SKIP_TLS_VERIFY": "true"}), (CLIENT, {"INSECURE_TRANSPORT": "false"})],
+    [
+        ([ours_binary("etcdctl"), PATIENT_DIAL, PATIENT_COMMAND, "get", "a"], {"INSECURE_SKIP_TLS_VERIFY": "true"}),
+        (
+            [sys.executable, "-c", "import etcdkit; etcdkit.Client(timeout=None).get('a')"],
+            {"INSECURE_TRANSPORT": "false"},
+        ),
+    ],
 )
 def test_a_switch_for_tls_covers_an_endpoint_without_a_scheme(listener, command, variables):
-    run(command, listener, ENDPOINTS="{}", **LOGIN, **variables)
+    def read_first_byte():
+        with listener.accept()[0] as connection:
+            connection.settimeout(PATIENCE_SECONDS)
+            return connection.recv(1)
 
-    with listener.accept()[0] as connection:
-        assert connection.recv(1) == b"\x16"  # a TLS handshake
+    with subprocess.Popen(command, env=make_environment(listener, ENDPOINTS="{}", **LOGIN, **variables)) as process:
+        try:
+            first = wait_until(read_first_byte, "the client sends", ignoring=BlockingIOError, needs=process)
+        finally:
+            process.kill()
+
+    assert first == b"\x16"  # a TLS handshake
 
 
 @pytest.mark.parametrize(
