@@ -59,7 +59,7 @@ def judge(
     silent = [member.name for member in members if not member.answers]
     left = spare(voters, working)
     unknown = [member.name for member in members if member.is_unknown]
-    if unknown or (has_committed and not has_quorum(members)):
+    if unknown or (has_committed and silent and left < 0):
         text = f"Health unknown: the cluster has a quorum, but {_list(silent or unknown)} cannot be reached from here"
         if unknown:
             text = f"Health unknown: other members answer in place of {_list(unknown)}"

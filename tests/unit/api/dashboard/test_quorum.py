@@ -54,6 +54,15 @@ def test_only_a_quorum_that_is_really_lost_gets_the_steps_of_a_recovery():
     assert judge(few, has_leader=True, has_committed=True) == ("warn", text)
 
 
+def test_a_commit_proves_a_quorum_although_one_member_is_cut_off_and_one_is_out_of_reach():
+    leader, cut_off, silent = members(up=2, down=1)
+    found = [leader, cut_off._replace(is_cut_off=True), silent]
+
+    text = "Health unknown: the cluster has a quorum, but m3 cannot be reached from here"
+    assert judge(found, has_leader=True, has_committed=True) == ("warn", text)
+    assert judge(found, has_leader=True, has_committed=False).tone == "bad"
+
+
 def test_a_removal() -> None:
     three = members(up=3)
     assert after_removal(three, three[0]) == ("warn", "2 members vote. The cluster tolerates 0 failures.")
