@@ -46,7 +46,7 @@ def test_v2_keys_are_pointed_out(tmp_path, browser, whose):
         page.click("Keys")
         page.wait_text("This cluster has v2 keys. This view shows only v3 keys.")
         page.click("Maintenance")
-        page.wait_text("An upstream member's snapshot omits them.")
+        page.wait_text("An upstream member's snapshot omits them. So does any snapshot if only v2 has authentication.")
         assert not page.problems
 
 

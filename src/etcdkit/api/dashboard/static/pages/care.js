@@ -16,7 +16,10 @@ const ALARM_STEPS = {
 export function show(page) {
   const content = el("div", {}, el("p", { class: "soft" }, "Asking all members …"));
   page.append(el("h1", {}, "Maintenance"), content);
-  const v2 = v2Banner("An upstream member's snapshot omits them. On such a member, use", "ETCDCTL_API=2 etcdctl backup");
+  const v2 = v2Banner(
+    "An upstream member's snapshot omits them. So does any snapshot if only v2 has authentication. In these cases, use",
+    "ETCDCTL_API=2 etcdctl backup",
+  );
   const from = el("select", {});
   let shown = "";
   return observe((state, error) => {
