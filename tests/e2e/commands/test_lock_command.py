@@ -2,6 +2,7 @@
 
 import os
 import pty
+import re
 import signal
 import subprocess
 import sys
@@ -11,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.testing import EtcdCluster, EtcdServer, Link
-from tests.support.harness import clean_environment
+from tests.support.harness import clean_environment, read_page
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
@@ -63,6 +64,12 @@ def is_running(pid):
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except OSError:
         return False
+
+
+def count_watchers(cluster):
+    urls = [f"http://{member.endpoint}/metrics" for member in cluster.members if member.is_running]
+    pages = b"".join(read_page(url, timeout=PATIENCE_SECONDS)[1] for url in urls)
+    return sum(map(int, re.findall(rb"\netcd_debugging_mvcc_watcher_total (\d+)", pages)))
 
 
 @pytest.mark.parametrize("loss", ["deleted", "cut"])
@@ -134,7 +141,8 @@ def test_an_election_is_no_loss_and_no_wait_outlasts_the_quorum(tmp_path):
             assert finish(first)[0] == 0
 
             with locking(endpoints, "b", "echo wrong") as waiter:
-                wait_until(lambda: client.count("b/") == 2)
+                # Its key alone does not show that its put was answered. The kill could still fail that call.
+                wait_until(lambda: client.count("b/") == 2 == count_watchers(cluster), "holder and waiter watch")
                 remaining.kill()
                 waiter.terminate()
                 (tmp_path / "b").touch()
