@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from etcdkit.base.errors import Compacted
+from etcdkit.base.errors import Compacted, EtcdError
 from tests.support.faults.repairs import (
     INSTALLED,
     REBUILT,
@@ -18,6 +18,7 @@ from tests.support.faults.repairs import (
 )
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
+from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
 BUMP = 1_000_000_000
@@ -38,6 +39,14 @@ def force_survivor(cluster):
     return survivor
 
 
+def measure_bump(cluster, member):
+    """Return the revisions that no put explains. Versions count the puts, because an election may repeat one."""
+    with cluster.client(member) as client:
+        found = wait_until(lambda: client.kv.get(b"", prefix=True), ignoring=EtcdError)
+    assert found.header.revision == max(kv.mod_revision for kv in found.kvs)
+    return found.header.revision - 1 - sum(kv.version for kv in found.kvs)
+
+
 def test_joiners_get_the_bumped_store_also_after_a_kill(tmp_path):
     with start_etcd_cluster(tmp_path, 3, binaries=[OURS] * 3, password="secret") as cluster:
         survivor = force_survivor(cluster)
@@ -55,7 +64,7 @@ def test_joiners_get_the_bumped_store_also_after_a_kill(tmp_path):
             put_keys(cluster, joiner, joiner.name, 1)
 
         check_same_keys(cluster, 6)
-        assert read_keys(cluster, survivor)[b"new/0"][1] == 4 + BUMP + 1
+        assert read_keys(cluster, survivor)[b"new/0"][1] > BUMP == measure_bump(cluster, survivor)
         assert survivor.count(BUMPED) == 1
 
         truncate_store(survivor)  # its short WAL would be replayed if it still began at the first entry
@@ -110,5 +119,5 @@ def test_a_copy_by_backup_is_bumped_if_its_source_had_other_voters(tmp_path, siz
             member.restart(flags=["--force-new-cluster"])
 
         put_keys(cluster, member, "new", 1)
-        keys = read_keys(cluster, member)
-        assert len(keys) == 4 and keys[b"new/0"][1] == 5 + (BUMP if size > 1 else 0)
+        assert len(read_keys(cluster, member)) == 4
+        assert measure_bump(cluster, member) == (BUMP if size > 1 else 0)
