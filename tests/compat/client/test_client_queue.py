@@ -330,19 +330,26 @@ def test_a_busy_worker_needs_one_lease_and_two_log_entries_for_a_job(other, monk
 
 @in_loop
 async def test_a_lease_that_serves_many_jobs_is_renewed_and_replaced_if_it_ends(client, other, monkeypatch):
-    for module in ("aio.job_claims", "aio.lease", "sync.job_claims", "sync.lease"):
-        monkeypatch.setattr(f"etcdkit.client.{module}.KEEP_ALIVES_PER_TTL", TTL / 0.5)
+    def renew_often(module):
+        for half in ("aio", "sync"):
+            monkeypatch.setattr(f"etcdkit.client.{half}.{module}.KEEP_ALIVES_PER_TTL", TTL / 0.1)
+
     queue = client.queue("q", ttl=TTL)
-    other.txn().then(*(queue.put_operation("") for _ in range(3))).commit()
-    await take(queue)
-    await asyncio.sleep(0.5)
+    other.txn().then(*(queue.put_operation("") for _ in range(4))).commit()
+    async with block(queue.take()):
+        lease = next(other.scan("q/taken/")).lease
+
+    renew_often("job_claims")  # Only the take: a renewal in the background would hide that it makes none.
+    await asyncio.sleep(0.2)
     began_at = time.monotonic()
     async with block(queue.take()) as job:
+        assert job.lost.expires_at >= began_at + TTL
+
+    renew_often("lease")
+    async with block(queue.take()) as job:
         expires_at = job.lost.expires_at
-        assert expires_at >= began_at + TTL
         await until(lambda: job.lost.expires_at > expires_at)
-        assert not job.lost.is_set()
-        lease = next(other.scan("q/taken/")).lease
+        assert not job.lost.is_set() and next(other.scan("q/taken/")).lease == lease
     other.revoke_lease(lease)
     async with block(queue.take()) as job:
         assert job.attempt == 1
