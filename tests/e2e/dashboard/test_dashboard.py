@@ -193,6 +193,8 @@ def test_roles_decide(tmp_path: Path, browser: Browser, whose: str) -> None:
 
 def see_as(user: str, page: Page) -> None:
     page.wait_text("Healthy: single voter")
+    if user != "root":
+        page.wait("document.body.classList.contains('not-root')")  # The first view does not wait long for the roles.
     walk.go(page, "keys")
     page.click("/app/")
     page.wait_text("shipping/")
