@@ -15,7 +15,7 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.throwaway.links import Links
-from etcdkit.throwaway.member import START_SECONDS_MAX, EtcdMember, describe
+from etcdkit.throwaway.member import START_SECONDS_MAX, EtcdMember, NotStarted, describe
 from etcdkit.throwaway.process import LOOK_SECONDS
 from etcdkit.throwaway.program import Program
 from etcdkit.throwaway.served import Served
@@ -24,6 +24,8 @@ from etcdkit.throwaway.served import Served
 _FLAGS: Final = ("--strict-reconfig-check=false",)
 # How long a member that does not answer holds up the search for the leader.
 STATUS_SECONDS: Final = 0.5
+# In the log of a new member, ours or upstream's, whose peer has another list of members.
+NOT_LISTED: Final = "error validating peerURLs"
 
 
 class ClusterMember(EtcdMember):
@@ -133,6 +135,18 @@ class EtcdCluster(Served[ClusterMember]):
         with self.target.rpc_client() as client:
             client.cluster.member_add([member.peer_url])
         self.members.append(member)
-        member.launch(describe(self.members), state="existing")
-        member.wait_ready()
+        self._join(member)
         return member
+
+    def _join(self, member: ClusterMember) -> None:
+        """A new member asks one peer for the list, and exits if that peer has not applied the addition yet."""
+        until = time.monotonic() + START_SECONDS_MAX
+        while True:
+            offset = member.log_bytes
+            member.launch(describe(self.members), state="existing")
+            try:
+                member.wait_ready()
+                return
+            except NotStarted:
+                if NOT_LISTED not in member.read_log(offset) or time.monotonic() > until:
+                    raise

@@ -8,6 +8,8 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
+from etcdkit.throwaway.member import NotStarted
+from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.slow
@@ -51,3 +53,29 @@ def test_members_start_one_by_one_after_all_were_killed(etcd_cluster: EtcdCluste
 
     with replace(etcd_cluster.target, endpoints=[member.endpoint]).rpc_client() as client:
         assert client.kv.get(b"a", serializable=True).kvs[0].value == b"1"
+
+
+def cluster_of_one(folder, at_first_join):
+    """The first start of an added member runs this shell command before etcd."""
+    script = folder / "etcd"
+    script.write_text(
+        "#!/bin/bash\n"
+        f'if [[ $* = *state=existing* ]] && mkdir "{folder}/tried" 2>/dev/null; then {at_first_join}; fi\n'
+        f'exec "{ours_binary("etcd")}" "$@"\n'
+    )
+    script.chmod(0o755)
+    return EtcdCluster(1, executable=str(script))
+
+
+def test_a_new_member_is_started_again_if_its_peer_lists_one_member_less(tmp_path):
+    """As a follower does that has not applied the addition yet."""
+    one_more = 'set -- "${@/--initial-cluster=/--initial-cluster=more=http://127.0.0.1:1,}"'
+    with cluster_of_one(tmp_path, one_more) as cluster:
+        added = cluster.add()
+
+        assert added.is_running and "member count is unequal" in added.log
+
+
+def test_add_raises_if_the_new_member_ends_for_another_reason(tmp_path):
+    with cluster_of_one(tmp_path, "exit 3") as cluster, pytest.raises(NotStarted, match="exit code 3"):
+        cluster.add()
