@@ -66,6 +66,8 @@ async def learner(side):
     new = side.members[3]
     added = await _change_members(side, "Cluster/MemberAdd", peerURLs=[new.peer_url], isLearner=True)
     side.ids[new] = added.member.ID
+    for member in side.cluster.members:  # the learner exits if the one that it asks has not applied that yet
+        await side.call(member, "KV/Range", key=b"k")
     side.cluster.members.append(new)
     new.initial_cluster = side.cluster.list_peers()
     new.flags.append("--initial-cluster-state=existing")

@@ -80,11 +80,12 @@ class ChangingCluster:
             command = Process("set-up", "etcdctl", *ctl.split(), *line.split())
             assert command.wait() == 0, command.printed
 
-    def ask(self, call):
-        """Repeat a call with a new client until its result is true."""
+    def ask(self, call, *names):
+        """Repeat a call with a new client of these members, or of all, until its result is true."""
 
         def attempt():
-            with Client([url_of(name) for name in self.members], user=LOGIN, ca=CA, cert=CERT, key=KEY) as client:
+            urls = [url_of(name) for name in names or self.members]
+            with Client(urls, user=LOGIN, ca=CA, cert=CERT, key=KEY) as client:
                 return call(client)
 
         return wait_until(attempt, ignoring=EtcdError, pause_seconds=0.3)
@@ -123,6 +124,8 @@ class ChangingCluster:
         del self._addresses[old]
         self.ask(lambda client: all(client.rpc.cluster.member_remove(each) for each in find(client, old)))
         self.ask(lambda client: find(client, new) or client.rpc.cluster.member_add([url_of(new, 2380)]))
+        for name in self.members:  # the new member exits if the one that it asks has not applied that yet
+            self.ask(lambda client: find(client, new), name)
         self._addresses[new] = self._new_address()
         self._start(new, "--initial-cluster-state=existing")
         self._wait_until_serving()
