@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
 from typing import Final
 
 from etcdkit.base.disk.files import open_private
@@ -188,7 +187,10 @@ class AsyncMaintenance:
         If only the v2 API has authentication, the member withholds its v2 keys and users. The file is then saved with
         the v3 data, and EtcdError is raised, unless you pass `allow_missing_v2`.
         """
-        from etcdkit.storage.bolt.v2_trailer import lacks_withheld_store  # late: it imports hashlib
+        # Late, so that importing the client loads neither pathlib nor hashlib.
+        from pathlib import Path
+
+        from etcdkit.storage.bolt.v2_trailer import lacks_withheld_store
 
         part = f"{os.fspath(path)}.part"
         try:
