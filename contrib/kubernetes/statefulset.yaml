@@ -27,6 +27,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       serviceAccountName: etcd-state  # it may only write the ConfigMap of that name
+      serviceAccount: etcd-state  # the API fills in this alias, and would keep it after the account is deleted
       automountServiceAccountToken: true  # a take-over keeps each field that is not set here
       affinity:
         podAntiAffinity:

@@ -72,7 +72,7 @@ def test_the_manifests_add_only_the_checks_to_a_cluster_of_the_released_ones():
     objects = {name: each for name, each in read_manifests().items() if not name.endswith("/etcd-state")}
     del objects["NetworkPolicy/etcd"], objects["StatefulSet/etcd"]["metadata"]["annotations"]
     pod = pod_of(objects["StatefulSet/etcd"])
-    del pod["serviceAccountName"]
+    del pod["serviceAccountName"], pod["serviceAccount"]
     pod["automountServiceAccountToken"] = False
     (member,) = pod["containers"]
     del member["command"], member["startupProbe"]
@@ -379,6 +379,13 @@ def test_only_the_members_may_record_the_start_and_only_in_their_config_map(ever
     assert "data" not in everything[f"ConfigMap/{rule['resourceNames'][0]}"], "an upgrade would overwrite the record"
     assert pod_of(everything["Deployment/cart-etcd-backup"])["automountServiceAccountToken"] is False
     assert "ConfigMap/etcd-state" in render({"stopped": True}), "a restore would delete the record"
+
+
+def test_helm_owns_both_fields_that_name_the_account(everything):
+    """Otherwise the alias brings the name back after Helm has deleted the account, and no pod can be created."""
+    pod = pod_of(everything["StatefulSet/cart-etcd"])
+
+    assert pod["serviceAccount"] == pod["serviceAccountName"]
 
 
 @pytest.mark.parametrize("state", ["new", "existing"])

@@ -103,6 +103,19 @@ def test_the_first_chart_is_upgraded_and_restored_to_one_member_beside_old_claim
     assert read_json(release, "get", "last")["kvs"][0]["mod_revision"] == revision
 
 
+def test_pods_are_created_after_helm_has_deleted_their_account(release, tmp_path):
+    release.size = 1
+    release.write_values({"members": 1})
+    release.run_script(f"helm install etcd {extract_chart(tmp_path)} {SETTINGS}")
+
+    upgrade = "helm upgrade etcd contrib/helm --reuse-values --set flags.initial-cluster-state=existing"
+    for delete_account in ("helm rollback etcd 1", upgrade):
+        release.upgrade("open=true")
+        release.kubectl("get", "serviceaccount/etcd-state")
+        release.shell(delete_account)
+        release.replace_pods("etcd-0")
+
+
 def test_a_trial_gets_tls_and_keeps_its_claims_through_a_rollback_and_a_reinstall(release):
     release.size = 1
     release.follow("A trial on one node")

@@ -23,6 +23,7 @@ spec:
       {{- include "etcdkit.pod" . | nindent 6 }}
       {{- if $recordsStart }}
       serviceAccountName: {{ $name }}-state  # it may only write the ConfigMap of that name
+      serviceAccount: {{ $name }}-state  # the API fills in this alias, and would keep it after the account is deleted
       automountServiceAccountToken: true  # a take-over keeps each field that is not set here
       {{- else }}
       automountServiceAccountToken: false
