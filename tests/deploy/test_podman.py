@@ -84,11 +84,11 @@ SETUPS = [
     ("3.5 3.7", "/var/lib/etcd", "data", "--entrypoint=etcd IMAGE --data-dir=data"),
     ("3.5 3.7", "/data", "x.etcd", "--workdir=/data IMAGE"),
     ("3.5", "/x.etcd", ".", "IMAGE etcd"),
-    ("3.5 0.7.0", "/data", ".", "--tmpfs=/var/lib/etcd IMAGE --data-dir=data"),
-    ("0.7.0", "/x.etcd", ".", "--tmpfs=/var/lib/etcd IMAGE --config-file=conf/etcd.yaml"),
+    ("3.5 0.7.0", "/data", ".", "--tmpfs=/var/lib/etcd IMAGE --data-dir=/data"),
+    ("0.7.0", "/x.etcd", ".", "--tmpfs=/var/lib/etcd IMAGE --config-file=/conf/etcd.yaml"),
     ("0.7.0", "/var/lib/etcdkit", "data", "IMAGE"),
     ("0.7.0", "/var/lib/etcdkit", "data", "--tmpfs=/scratch --workdir=/scratch IMAGE"),
-    ("0.7.0", "/var/lib/etcdkit", "data", "IMAGE --config-file=conf/etcd.yaml"),
+    ("0.7.0", "/var/lib/etcdkit", "data", "IMAGE --config-file=/conf/etcd.yaml"),
 ]
 
 
@@ -124,13 +124,23 @@ def test_no_member_starts_empty_beside_data_in_another_place(host, old_data, tmp
     assert stop(host, member) == 0
 
 
-def test_the_tools_resolve_paths_in_upstreams_directory_and_below_the_root(host, tmp_path):
+def test_no_member_passes_over_a_relative_data_dir_below_the_root(host, old_data, tmp_path):
+    shutil.copytree(old_data / "0.7.0", tmp_path / "volume")
+
+    volume = f"--volume={tmp_path}/volume:/data"
+    member = host.run("podman", "run", "--detach", "--network=none", volume, IMAGE, "--data-dir=data")
+
+    assert host.run("podman", "wait", member, timeout=PATIENCE_SECONDS) == "1"
+    assert "/data has data" in host.run("sh", "-c", f"podman logs {member} 2>&1")
+
+
+def test_the_tools_resolve_paths_in_upstreams_directory(host, tmp_path):
     (tmp_path / "other").mkdir()
     volumes = (f"--volume={tmp_path}:/var/lib/etcd", f"--volume={tmp_path}/other:/backup")
     member = host.run("podman", "run", "--detach", "--network=none", *volumes, IMAGE)
 
     container_ctl(host, member, "snapshot", "save", "first.db")
-    container_ctl(host, member, "snapshot", "save", "backup/second.db")
+    container_ctl(host, member, "snapshot", "save", "/backup/second.db")
     host.run("podman", "exec", member, "etcdutl", "snapshot", "restore", "/backup/second.db", "--data-dir=restored")
     host.run("podman", "exec", member, "sh", "-ec", f"etcdctl {' '.join(TIMEOUTS)} snapshot save third.db; rm third.db")
 
