@@ -15,7 +15,9 @@ UPGRADE, UPDATE = shell_blocks(PAGE, "Upgrade")
 
 def update(cluster):
     began = time.monotonic()
-    cluster.run_script(f"cd {shlex.quote(str(REPOSITORY))}\n{UPDATE}")
+    # With a timeout of 0, kubectl looks once: the script must have waited for its last pod, too.
+    are_ready = "kubectl wait pods -l app=etcd --for=condition=Ready --timeout=0"
+    cluster.run_script(f"cd {shlex.quote(str(REPOSITORY))}\n{UPDATE}\n{are_ready}")
     seconds = cluster.find_longest_stop(began)
     print(f"the longest stop of writes in this update: {seconds:.2f} s")
     cluster.check_writes()

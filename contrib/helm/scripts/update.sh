@@ -13,3 +13,4 @@ for pod in $pods; do
   kubectl delete "$pod" --timeout=10m
   kubectl wait "$pod" --for=create --timeout=10m
 done
+kubectl wait pods -l "app=$name" --for=condition=Ready --timeout=10m
