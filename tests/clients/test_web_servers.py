@@ -31,6 +31,27 @@ EXAMPLE = REPOSITORY / "examples/web"
 REQUIREMENTS = ("celery==5.7.0", "fastapi==0.170.9", "flask==3.1.3", "gunicorn==27.0.1", "httpx==0.28.1")
 tls_server = factories.etcd_server(tls=True, scope="module")
 member = factories.etcd_env("tls_server")
+# A program that is imported just before a fork. Its thread stands for one in the middle of a TLS handshake.
+IN_A_HANDSHAKE = """
+import threading, time
+from etcdkit.base.host.forks import fork_lock
+
+def shake_hands():
+    with fork_lock():
+        guarded.append(True)
+        has_begun.set()
+        time.sleep(0.5)
+        guarded.clear()
+
+def create_app(create=create_app):
+    app = create()
+    threading.Thread(target=shake_hands).start()
+    has_begun.wait()
+    return app
+
+guarded, has_begun = [], threading.Event()
+os.register_at_fork(after_in_child=lambda: guarded and logging.info("forked in a handshake"))
+"""
 
 
 class Application:
@@ -179,6 +200,7 @@ def test_flask_under_uwsgi(application, member, client, listener, monkeypatch, o
     # The hang is a rare race. Its cause is certain: a worker that Python does not know as a process of its own.
     with (application.folder / "shop.py").open("a") as file:
         file.write("import os\nlogging.info('known')\n")
+        file.write(IN_A_HANDSHAKE)
         file.write("os.register_at_fork(after_in_child=lambda: logging.info('known'))\n")
 
     def all_workers_are_known():
@@ -188,7 +210,7 @@ def test_flask_under_uwsgi(application, member, client, listener, monkeypatch, o
     command = f"--plugin {plugin} --http-socket fd://{listener.fileno()} --need-app {options} {option}"
     application.start(command, listener, program=[program])
     application.wait(all_workers_are_known)
-    assert not application.logged("Exception ignored")
+    assert not application.logged("Exception ignored|forked in a handshake")
     check_restart(application, member, client, partial(post, listener))
 
 

@@ -13,13 +13,14 @@ Rules
 
 from __future__ import annotations
 
+import _imp
 import _socket
 import _thread
 import os
 import sys
 from _thread import RLock
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 from weakref import WeakSet
 
@@ -65,9 +66,26 @@ def park_if_inherited() -> None:
             never_released.acquire()
 
 
-def fork_lock() -> RLock:
+def fork_lock() -> AbstractContextManager[object]:
     """Return the lock that delays a fork. Do not wait for the network with it."""
+    # Even with this option, uWSGI 2.0 runs no hook before a fork. But it waits for the import lock, as `os.fork` does.
+    # Other programs keep a lock of our own, which holds up no import.
+    if "py-call-uwsgi-fork-hooks" in getattr(sys.modules.get("uwsgi"), "opt", ()):
+        return _import_lock()
+    return _own_lock()
+
+
+def _own_lock() -> RLock:
     return _locks.setdefault(os.getpid(), RLock())
+
+
+@contextmanager
+def _import_lock() -> Iterator[None]:
+    _imp.acquire_lock()
+    try:
+        yield
+    finally:
+        _imp.release_lock()
 
 
 def _find_greenlet() -> object:
@@ -76,12 +94,12 @@ def _find_greenlet() -> object:
 
 
 def _before_fork() -> None:
-    fork_lock().acquire(timeout=FORK_WAIT_SECONDS)
+    _own_lock().acquire(timeout=FORK_WAIT_SECONDS)
 
 
 def _after_fork_in_parent() -> None:
     with suppress(RuntimeError):  # the wait has timed out
-        fork_lock().release()
+        _own_lock().release()
 
 
 def _after_fork_in_child() -> None:
