@@ -16,6 +16,7 @@ from __future__ import annotations
 import _imp
 import _socket
 import _thread
+import codecs
 import os
 import sys
 from _thread import RLock
@@ -67,7 +68,7 @@ def park_if_inherited() -> None:
 
 
 def fork_lock() -> AbstractContextManager[object]:
-    """Return the lock that delays a fork. Do not wait for the network with it."""
+    """Return the lock that delays a fork. Do not wait for the network, import or log with it."""
     # Even with this option, uWSGI 2.0 runs no hook before a fork. But it waits for the import lock, as `os.fork` does.
     # Other programs keep a lock of our own, which holds up no import.
     if "py-call-uwsgi-fork-hooks" in getattr(sys.modules.get("uwsgi"), "opt", ()):
@@ -81,6 +82,8 @@ def _own_lock() -> RLock:
 
 @contextmanager
 def _import_lock() -> Iterator[None]:
+    # `ssl` imports this codec at its first use. Another thread may be in that import, and need the lock to finish it.
+    codecs.lookup("idna")
     _imp.acquire_lock()
     try:
         yield

@@ -62,8 +62,7 @@ def set_successor(context: ssl.SSLContext, find: Callable[[], ssl.SSLContext | N
 
 def contexts_to_try(context: ssl.SSLContext) -> list[ssl.SSLContext]:
     if find := getattr(context, _FIND_SUCCESSOR, None):
-        with fork_lock():  # it may load certificates
-            context = find() or context
+        context = find() or context
     return [*context.with_fallbacks()] if isinstance(context, ClientContext) else [context]
 
 

@@ -22,6 +22,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from etcdkit.base.certificates.pem import PEM_BYTES_MAX, PemFile, check_encoding, read_blocks, read_pem
+from etcdkit.base.host.forks import fork_lock
 from etcdkit.transport.dial.context import set_successor
 from etcdkit.transport.dial.from_files import FromFiles, TlsFilesError
 from etcdkit.transport.dial.reasons import handshake_reason
@@ -58,7 +59,8 @@ class ClientFiles:
         only_cas, only_pair = old._replace(authorities=new.authorities), new._replace(authorities=old.authorities)
         for contents in dict.fromkeys(each for each in (new, only_cas, only_pair) if each != old):
             try:
-                context = make(contents)
+                with fork_lock():  # it loads certificates
+                    context = make(contents)
             except OSError as error:
                 self._refuse(new, old, error)
             else:
