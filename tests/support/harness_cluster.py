@@ -28,6 +28,7 @@ from benchmarks.memory_limit import MemoryLimit, memory_limit
 from etcdkit.base.errors import EtcdError, RoleAlreadyExist, UserAlreadyExist
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as pb
+from etcdkit.throwaway.cluster import NOT_LISTED
 from tests.support import etcdctl
 from tests.support.certificates import Tls, make_tls
 from tests.support.harness import (
@@ -47,7 +48,6 @@ from tests.support.small_disk import SmallDisk, small_disk
 ROOT = b"root"
 # A longer one would delay the first election, which takes about a quarter of it.
 STEADY_FLAG = "--election-timeout=4000"
-NOT_LISTED = "error validating peerURLs"
 
 
 class HarnessMember:
