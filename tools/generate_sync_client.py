@@ -34,6 +34,7 @@ WORDS: Final = (
     (r"\bAwaitable\[(\w+)\]", r"\1"),
     (r"\bawait ", ""),
     (r"\basync (def|with|for)\b", r"\1"),
+    (r"^( +)for (\w+) in (.+):\n\1    yield \2\n(?!\1 )", r"\1yield from \3\n"),
     (r"\b__a(enter|exit|iter)__", r"__\1__"),
     (r"\baclosing\b", "closing"),
     (r"\bAsyncGenerator\b", "Generator"),

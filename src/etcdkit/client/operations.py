@@ -195,7 +195,7 @@ class Get:
         return rpc.RangeRequest(key=first, range_end=end)
 
     def read(self, answer: rpc.ResponseOp, space: Space) -> Any:
-        found = [space.kv(kv) for kv in answer.response_range.kvs]
+        found = list(space.kvs(answer.response_range.kvs))
         return found if self._prefix is not None else found[0] if found else None
 
 

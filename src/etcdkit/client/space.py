@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import repeat
+from operator import attrgetter
+from typing import Any, Final
 
 from etcdkit.client.rpc.request import ZERO_BYTE, key_range, prefix_end
 from etcdkit.client.values import Event, KeyValue
@@ -13,6 +16,8 @@ Text = str | bytes
 
 # It takes half the time of a named tuple's own constructor, which is a Python function around it.
 _make: Final = tuple.__new__
+_read_fields: Final = attrgetter(*KeyValue._fields)
+_read_kv: Final = attrgetter("kv")
 _DELETE: Final = kv_pb2.Event.DELETE
 
 
@@ -86,9 +91,20 @@ class Space:
         return (first, after) if after == ZERO_BYTE or first < after else None
 
     def kv(self, kv: kv_pb2.KeyValue) -> KeyValue:
-        key = kv.key.removeprefix(self.namespace)
-        return _make(KeyValue, (key, kv.value, kv.create_revision, kv.mod_revision, kv.version, kv.lease))
+        return next(self.kvs((kv,)))
 
-    def event(self, event: kv_pb2.Event) -> Event:
-        previous = self.kv(event.prev_kv) if event.HasField("prev_kv") else None
-        return _make(Event, (self.kv(event.kv), event.type == _DELETE, previous))
+    def kvs(self, kvs: Iterable[kv_pb2.KeyValue]) -> Iterator[KeyValue]:
+        """Convert them as they are read. `map` makes no call of a Python function for each key."""
+        rows: Iterator[tuple[Any, ...]] = map(_read_fields, kvs)
+        if namespace := self.namespace:
+            rows = (
+                (key.removeprefix(namespace), value, created, modified, version, lease)
+                for key, value, created, modified, version, lease in rows
+            )
+        return map(_make, repeat(KeyValue), rows)
+
+    def events(self, events: Sequence[kv_pb2.Event]) -> list[Event]:
+        return [
+            _make(Event, (kv, event.type == _DELETE, self.kv(event.prev_kv) if event.HasField("prev_kv") else None))
+            for event, kv in zip(events, self.kvs(map(_read_kv, events)), strict=True)
+        ]

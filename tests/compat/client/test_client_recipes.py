@@ -892,7 +892,8 @@ def test_a_mirror_tells_of_an_outage_and_follows_a_cluster_with_another_history(
     asyncio.run(scenario())
 
 
-def test_a_mirror_notices_a_cluster_that_was_replaced_before_its_watch_began(mortal):
+@pytest.mark.parametrize(("key", "expected"), [("c/x", {"x": "new"}), ("elsewhere", {})])
+def test_a_mirror_notices_a_cluster_that_was_replaced_before_its_watch_began(mortal, key, expected):
     async def scenario():
         async with AsyncClient(mortal.endpoint, timeout=PATIENCE_SECONDS) as client:
             await client.put("c/x", "old")
@@ -901,8 +902,8 @@ def test_a_mirror_notices_a_cluster_that_was_replaced_before_its_watch_began(mor
                 mortal.member.clear()
                 mortal.start()
                 with Client(mortal.endpoint, timeout=PATIENCE_SECONDS) as other:
-                    assert other.put("c/x", "new") == mirror.revision
-                await until(lambda: mirror["x"].text == "new")
+                    assert other.put(key, "new") == mirror.revision
+                await until(lambda: {name: found.text for name, found in mirror.items()} == expected)
 
     asyncio.run(scenario())
 

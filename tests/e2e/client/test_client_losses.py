@@ -1,6 +1,8 @@
 """A lost lock and a mirror that nothing keeps current raise; healthy ones do not."""
 
 import asyncio
+import gc
+import weakref
 
 import pytest
 
@@ -42,6 +44,21 @@ async def test_a_closed_mirror_raises_until_it_is_entered_again(client):
         for read in reads:
             with pytest.raises(Closed, match="read it in its block"):
                 read(config)
+
+
+def test_an_async_mirror_is_freed_without_the_garbage_collector(etcd_env):
+    async def scenario():
+        async with AsyncClient(timeout=PATIENCE_SECONDS) as client:
+            async with client.mirror("config/") as config:
+                reference = weakref.ref(config)
+            del config
+            await until(lambda: reference() is None)
+
+    gc.disable()
+    try:
+        asyncio.run(scenario())
+    finally:
+        gc.enable()
 
 
 @pytest.mark.parametrize("has_loop", [True, False])

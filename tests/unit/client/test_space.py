@@ -38,7 +38,13 @@ def test_a_permission_takes_more_ranges() -> None:
 
 def test_what_comes_back_lacks_the_namespace() -> None:
     kv = KeyValue(key=b"shop/a", value=b"1", version=1)
-    event = SHOP.event(Event(type=Event.PUT, kv=kv, prev_kv=kv))
+    event, deletion = SHOP.events([Event(type=Event.PUT, kv=kv, prev_kv=kv), Event(type=Event.DELETE, kv=kv)])
     assert (event.kv.name, event.is_create, event.is_delete) == ("a", True, False)
     assert event.previous == event.kv
-    assert SHOP.event(Event(type=Event.DELETE, kv=kv)).previous is None
+    assert (deletion.is_delete, deletion.previous) == (True, None)
+
+
+@pytest.mark.parametrize(("space", "key"), [(SHOP, b"a"), (Space(), b"shop/a")])
+def test_each_field_keeps_its_place(space: Space, key: bytes) -> None:
+    fields = {"value": b"1", "create_revision": 2, "mod_revision": 3, "version": 4, "lease": 5}
+    assert space.kv(KeyValue(key=b"shop/a", **fields))._asdict() == {"key": key, **fields}

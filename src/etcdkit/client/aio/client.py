@@ -230,8 +230,8 @@ class AsyncClient:
         request.key, request.range_end = bounds
         request.revision, request.keys_only = to_number(revision or 0, "revision"), keys_only
         async for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
-            for kv in answer.kvs:
-                yield self.space.kv(kv)
+            for kv in self.space.kvs(answer.kvs):
+                yield kv
 
     async def read_all(
         self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT

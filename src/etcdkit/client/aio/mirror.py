@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
+from collections.abc import Callable, ItemsView, Iterable, Iterator, Mapping, ValuesView
 from contextlib import suppress
 
 # sync: from inspect import iscoroutinefunction
@@ -29,7 +29,7 @@ from typing import Final
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
 from etcdkit.base.host.forks import park_if_inherited
-from etcdkit.client.aio.pages import read_prefix
+from etcdkit.client.aio.pages import read_pages, read_prefix
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag, can_wait, resolve
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
@@ -129,7 +129,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
             self._scope = AsyncScope(self._client)
             revision, found = await read_prefix(self._scope, self._prefix)
             with self._guard:
-                self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
+                self._found, self.revision, self._error = self._by_name(found), revision, None
             self._current_at = monotonic()
             self._catching_up = None
             self._start()
@@ -391,7 +391,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
                 is_connected = False
             elif update.kind is Output.PROGRESS:
                 progress = update.response.header.revision
-            events = map(self._scope.space.event, update.response.events)
+            events = self._scope.space.events(update.response.events)
             for revision, changes in groupby(events, lambda event: event.kv.mod_revision):
                 await self._take(list(changes), revision, stopping)
         return None
@@ -412,8 +412,14 @@ class AsyncMirror(Mapping[str, KeyValue]):
         """Raise if the cluster has other keys at `revision`, or has not that revision."""
         with self._guard:
             revision, own = self.revision, dict(self._found)
-        _, found = await read_prefix(self._scope, self._prefix, revision=revision, timeout=self._page_seconds)
-        if own != {self._name(kv): kv for kv in found}:
+        first, end = self._scope.space.prefix(self._prefix)
+        request = range_request(first, range_end=end, revision=revision)
+        count, is_known = 0, True
+        async for answer in read_pages(self._scope, request, timeout=self._page_seconds):
+            page = self._by_name(self._scope.space.kvs(answer.kvs))
+            count += len(page)
+            is_known = is_known and page.items() <= own.items()
+        if not is_known or count != len(own):
             raise _OtherHistory
         self._page_seconds = CATCH_UP_SECONDS
 
@@ -421,7 +427,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
         """Take the present keys, and report the difference as one step."""
         own = self._found  # only this background changes it
         revision, found = await read_prefix(self._scope, self._prefix, timeout=self._page_seconds)
-        now = {self._name(kv): kv for kv in found}
+        now = self._by_name(found)
         if stopping.is_set():
             return
         with self._guard:
@@ -447,7 +453,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
 
     def _apply(self, event: Event) -> Event:
         """Return the event with the key as it was before."""
-        name = self._name(event.kv)
+        (name,) = self._by_name((event.kv,))
         previous = self._found.get(name)
         if event.is_delete:
             self._found.pop(name, None)
@@ -478,8 +484,9 @@ class AsyncMirror(Mapping[str, KeyValue]):
         if catching_up is not None:
             catching_up.set()
 
-    def _name(self, kv: KeyValue) -> str:
-        return kv.key[len(self._prefix) :].decode(errors="surrogateescape")
+    def _by_name(self, found: Iterable[KeyValue]) -> dict[str, KeyValue]:
+        start = len(self._prefix)
+        return {kv.key[start:].decode("utf-8", "surrogateescape"): kv for kv in found}
 
 
 class _Items(ItemsView[str, KeyValue]):

@@ -42,13 +42,14 @@ async def read_pages(
 
 
 async def read_prefix(
-    client: AsyncStore, prefix: Text, *, revision: int = 0, timeout: Duration | None = USE_DEFAULT
+    client: AsyncStore, prefix: Text, *, timeout: Duration | None = USE_DEFAULT
 ) -> tuple[int, list[KeyValue]]:
-    """Return a revision, by default the newest, and the keys as they were then."""
+    """Return the newest revision, and the keys as they were then."""
+    revision = 0
     found: list[KeyValue] = []
     first, end = client.space.prefix(prefix)
-    request = rpc.RangeRequest(key=first, range_end=end, revision=revision)
+    request = rpc.RangeRequest(key=first, range_end=end)
     async for answer in read_pages(client, request, timeout=timeout):
         revision = revision or answer.header.revision
-        found += map(client.space.kv, answer.kvs)
+        found += client.space.kvs(answer.kvs)
     return revision, found

@@ -177,7 +177,7 @@ class AsyncBackground:
     def __init__(self, work: Callable[[AsyncFlag], Awaitable[None]], name: str, idle_seconds: float = 0.0) -> None:
         self.home = AsyncHome()
         self._stopping = AsyncFlag()
-        self._task: asyncio.Task[None] | asyncio.TimerHandle
+        self._task: asyncio.Task[None] | asyncio.TimerHandle | None  # None after `stop`
         if idle_seconds > 0:
             self._task = asyncio.get_running_loop().call_later(idle_seconds, self._begin, work, name)
         else:
@@ -194,13 +194,15 @@ class AsyncBackground:
 
     @property
     def is_caller(self) -> bool:
-        return current_caller() is self._task
+        return self._task is not None and current_caller() is self._task
 
     async def stop(self, wake: Callable[[], None] | None = None, seconds: float | None = None) -> None:
         """End the work, and wait for that. `wake` is called after the flag is set: it ends what the work waits for."""
         self.cancel(wake)
         if isinstance(self._task, asyncio.Task) and self.home.is_here and not self.is_caller:
-            await asyncio.wait({self._task}, timeout=seconds)
+            done, _ = await asyncio.wait({self._task}, timeout=seconds)
+            if done:
+                self._task = None  # its traceback refers to our owner, which only the garbage collector would free
 
     def cancel(self, wake: Callable[[], None] | None = None) -> None:
         """End the work from outside of a coroutine, and wait where the runtime can. An event loop cannot."""
@@ -210,7 +212,7 @@ class AsyncBackground:
         if wake is not None:
             self.home.call(wake)
         if not self.is_caller:
-            self.home.call(lambda: self._task.cancel())  # the timer may be replaced before this runs
+            self.home.call(lambda: self._task and self._task.cancel())  # the timer may be replaced before this runs
 
 
 def _find_loop() -> asyncio.AbstractEventLoop | None:

@@ -97,7 +97,7 @@ class AsyncWait:
                     return None  # the gRPC proxy cannot go on with the old token; the next read logs in again
                 if update.kind in (Output.DISCONNECTED, Output.ENDED):  # the next read tells why there is no member
                     raise update.error or Closed
-                self._events.extend(map(self.scope.space.event, update.response.events))
+                self._events.extend(self.scope.space.events(update.response.events))
         except Compacted:
             pass
         except EtcdError as error:

@@ -228,8 +228,7 @@ class Client:
         request.key, request.range_end = bounds
         request.revision, request.keys_only = to_number(revision or 0, "revision"), keys_only
         for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
-            for kv in answer.kvs:
-                yield self.space.kv(kv)
+            yield from self.space.kvs(answer.kvs)
 
     def read_all(self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
         """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
+from collections.abc import Callable, ItemsView, Iterable, Iterator, Mapping, ValuesView
 from contextlib import suppress
 from inspect import iscoroutinefunction
 from itertools import groupby
@@ -39,7 +39,7 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, range_request, txn_request, watch_request
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.space import Text, to_bytes, to_number
-from etcdkit.client.sync.pages import read_prefix
+from etcdkit.client.sync.pages import read_pages, read_prefix
 from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, can_wait, resolve
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
@@ -123,7 +123,7 @@ class Mirror(Mapping[str, KeyValue]):
             self._scope = Scope(self._client)
             revision, found = read_prefix(self._scope, self._prefix)
             with self._guard:
-                self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
+                self._found, self.revision, self._error = self._by_name(found), revision, None
             self._current_at = monotonic()
             self._catching_up = None
             self._start()
@@ -379,7 +379,7 @@ class Mirror(Mapping[str, KeyValue]):
                 is_connected = False
             elif update.kind is Output.PROGRESS:
                 progress = update.response.header.revision
-            events = map(self._scope.space.event, update.response.events)
+            events = self._scope.space.events(update.response.events)
             for revision, changes in groupby(events, lambda event: event.kv.mod_revision):
                 self._take(list(changes), revision, stopping)
         return None
@@ -400,8 +400,14 @@ class Mirror(Mapping[str, KeyValue]):
         """Raise if the cluster has other keys at `revision`, or has not that revision."""
         with self._guard:
             revision, own = self.revision, dict(self._found)
-        _, found = read_prefix(self._scope, self._prefix, revision=revision, timeout=self._page_seconds)
-        if own != {self._name(kv): kv for kv in found}:
+        first, end = self._scope.space.prefix(self._prefix)
+        request = range_request(first, range_end=end, revision=revision)
+        count, is_known = 0, True
+        for answer in read_pages(self._scope, request, timeout=self._page_seconds):
+            page = self._by_name(self._scope.space.kvs(answer.kvs))
+            count += len(page)
+            is_known = is_known and page.items() <= own.items()
+        if not is_known or count != len(own):
             raise _OtherHistory
         self._page_seconds = CATCH_UP_SECONDS
 
@@ -409,7 +415,7 @@ class Mirror(Mapping[str, KeyValue]):
         """Take the present keys, and report the difference as one step."""
         own = self._found  # only this background changes it
         revision, found = read_prefix(self._scope, self._prefix, timeout=self._page_seconds)
-        now = {self._name(kv): kv for kv in found}
+        now = self._by_name(found)
         if stopping.is_set():
             return
         with self._guard:
@@ -435,7 +441,7 @@ class Mirror(Mapping[str, KeyValue]):
 
     def _apply(self, event: Event) -> Event:
         """Return the event with the key as it was before."""
-        name = self._name(event.kv)
+        (name,) = self._by_name((event.kv,))
         previous = self._found.get(name)
         if event.is_delete:
             self._found.pop(name, None)
@@ -466,8 +472,9 @@ class Mirror(Mapping[str, KeyValue]):
         if catching_up is not None:
             catching_up.set()
 
-    def _name(self, kv: KeyValue) -> str:
-        return kv.key[len(self._prefix) :].decode(errors="surrogateescape")
+    def _by_name(self, found: Iterable[KeyValue]) -> dict[str, KeyValue]:
+        start = len(self._prefix)
+        return {kv.key[start:].decode("utf-8", "surrogateescape"): kv for kv in found}
 
 
 class _Items(ItemsView[str, KeyValue]):

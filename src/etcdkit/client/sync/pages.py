@@ -42,14 +42,13 @@ def read_pages(
         request.revision = request.revision or answer.header.revision
 
 
-def read_prefix(
-    client: Store, prefix: Text, *, revision: int = 0, timeout: Duration | None = USE_DEFAULT
-) -> tuple[int, list[KeyValue]]:
-    """Return a revision, by default the newest, and the keys as they were then."""
+def read_prefix(client: Store, prefix: Text, *, timeout: Duration | None = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
+    """Return the newest revision, and the keys as they were then."""
+    revision = 0
     found: list[KeyValue] = []
     first, end = client.space.prefix(prefix)
-    request = rpc.RangeRequest(key=first, range_end=end, revision=revision)
+    request = rpc.RangeRequest(key=first, range_end=end)
     for answer in read_pages(client, request, timeout=timeout):
         revision = revision or answer.header.revision
-        found += map(client.space.kv, answer.kvs)
+        found += client.space.kvs(answer.kvs)
     return revision, found

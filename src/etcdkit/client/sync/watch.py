@@ -26,7 +26,6 @@ from etcdkit.client.sync.runtime import EXPECTED_ERRORS, Home
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.turns import Turns
 from etcdkit.client.values import Event
-from etcdkit.pb import kv_pb2
 
 
 class Watch:
@@ -60,8 +59,7 @@ class Watch:
         self._turns = Turns()  # for the use of the watcher
         # For `_events` together with `revision`. Never held while waiting; reentrant for signal handlers.
         self._guard = threading.RLock()
-        # They are converted as they are read: the garbage collector would visit a backlog of tuples again and again.
-        self._events: deque[kv_pb2.Event] = deque()
+        self._events: deque[Event] = deque()
         self._has_begun = False
         self._was_interrupted = False
         self._is_entered = False
@@ -93,6 +91,7 @@ class Watch:
         self.close()
 
     def __iter__(self) -> Iterator[Event]:
+        self._check_home()
         while True:
             try:
                 event = self._take() or self.read()
@@ -110,13 +109,15 @@ class Watch:
         ```
         """
         deadline = deadline_after(to_timeout(timeout))
+        self._check_home()
         while (event := self._take()) is None:
             self._fill(deadline)
         return event
 
     def _take(self) -> Event | None:
         """Return the next change, if it has arrived."""
-        self._check_home()
+        if self._home.is_forked:
+            self._check_home()
         if self._is_closed:
             raise Closed
         events, taken = self._events, None
@@ -124,11 +125,10 @@ class Watch:
             with self._guard:
                 if not events:
                     return None
-                event = self._space.event(events[0])
                 # No signal handler runs between these two lines, but one may run at the end of `popleft()`.
                 taken = events[0]
                 del events[0]
-                revision = event.kv.mod_revision
+                revision = taken.kv.mod_revision
                 # The changes of a transaction share a revision, and arrive together.
                 self.revision = revision - 1 if events and events[0].kv.mod_revision == revision else revision
         except BaseException:
@@ -137,7 +137,7 @@ class Watch:
                     events.appendleft(taken)
                     self.revision = taken.kv.mod_revision - 1
             raise
-        return event
+        return taken
 
     def _fill(self, deadline: float | None) -> None:
         """Wait until changes have arrived. Another reader may take them first."""
@@ -206,7 +206,7 @@ class Watch:
             raise self._end or Closed
         if update.error is not None and not self._resumes:
             raise explain(update.error)
-        self._events.extend(update.response.events[:])  # all or none
+        self._events.extend(self._space.events(update.response.events))  # all or none
         self._note_start()
 
     def _note_start(self) -> None:
