@@ -12,14 +12,17 @@ from __future__ import annotations
 import os
 import struct
 from collections.abc import Generator, Iterator
-from typing import Final
+from itertools import takewhile
+from typing import Any, Final
 
 import lmdb
 
 from etcdkit.base.host import system
+from etcdkit.storage.backend.checksums.blocks import DATABASE
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.pages.page_file import BRANCH, HEADER_BYTES, LEAF, OVERFLOW
-from etcdkit.storage.backend.reader import BackendReader
+from etcdkit.storage.backend.pages.tree import Tree
+from etcdkit.storage.backend.reader import BackendReader, Item
 
 # A multiple of every page size, and at least the two meta pages.
 PIECE_BYTES: Final = 256 * 1024
@@ -37,14 +40,41 @@ def verify_store(reader: BackendReader) -> None:
     """Check records and lookups. Raise StoreDamaged."""
     version, txn = reader.version, reader.txn
     try:
-        for _, db, chunks in reader.list_databases():
+        for name, db, chunks in reader.list_databases():
+            # No checksum shows that the keys of the checksums are in order, so each of them is looked up.
+            tree = Tree(version.pages, b"" if name == DATABASE else txn.get(name, b""))
             # In the same pass: a large store would have left the page cache before a second one.
-            found = sum(txn.get(key, None, db) is not None for chunk in chunks for key, _ in chunk)
+            found = sum(_count_found(txn, db, run) for run in _split_at_leaves(chunks, tree))
             expected = txn.stat(db)["entries"]
             if found != expected:
                 raise version.damaged(f"lookups find {found} of {expected} records")
     except LMDB_DAMAGE as error:
         raise version.damaged(str(error)) from error
+
+
+def _split_at_leaves(chunks: Iterator[list[Item]], tree: Tree) -> Iterator[list[Item]]:
+    """Yield runs of items that share a leaf. From the first page that cannot be read, each item is a run."""
+    counts = takewhile(bool, tree.count_leaf_records())
+    left = 0  # in the current leaf
+    for chunk in chunks:
+        start = 0
+        while start < len(chunk):
+            left = left or next(counts, 1)
+            run = chunk[start : start + left]
+            yield run
+            start += len(run)
+            left -= len(run)
+
+
+def _count_found(txn: Any, db: Any, run: list[Item]) -> int:
+    """Return how many of the sorted items of one leaf a lookup finds.
+
+    Whatever the keys of a branch page are, a binary search never sends a larger key to an earlier child. So if the
+    first and the last key lead to this leaf, all between them do.
+    """
+    if len(run) > 2 and txn.get(run[0][0], None, db) is not None and txn.get(run[-1][0], None, db) is not None:
+        return len(run)
+    return sum(txn.get(key, None, db) is not None for key, _ in run)
 
 
 class CompactCopy:

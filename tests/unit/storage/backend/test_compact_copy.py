@@ -4,19 +4,20 @@ import mmap
 import os
 import random
 import struct
-from contextlib import closing
+from contextlib import closing, nullcontext
 
 import lmdb
 import pytest
 
 from etcdkit.storage.backend.backend import Backend
-from etcdkit.storage.backend.compact_copy import CompactCopy, CopyUnavailable
+from etcdkit.storage.backend.compact_copy import CompactCopy, CopyUnavailable, verify_store
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.offline import defragment_store
 from etcdkit.storage.backend.pages.file_format import OWN_FORMAT
 from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, NO_PAGE, kind_of
 from etcdkit.storage.backend.reader import BackendReader
+from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.trial_read import read_in_child
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.native_format import NATIVE_FORMAT
@@ -99,6 +100,31 @@ def test_a_corrupt_store_is_not_copied(tmp_path, fault):
         corrupt(backend, kind, change)
         with pytest.raises(StoreDamaged, match=said):
             copy_of(backend)
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_a_wrong_branch_key_is_counted_as_by_a_lookup_of_every_key(tmp_path, seed):
+    rng = random.Random(seed)
+    keys = [b"name%05d" % number + bytes(200) for number in range(0, 3000, 2)]  # three levels of pages
+    with closing(Backend.open(tmp_path)) as backend:
+        for key in keys:
+            backend.put(LEASE, key, bytes(rng.choice([0, 0, 0, 300, 5000])))
+        backend.end_entry(1, 1)
+    path, size = backend.version.path, mmap.PAGESIZE
+    content = bytearray(path.read_bytes())
+    starts = [at for at in range(0, len(content), size) if b"name0" in content[at : at + size]]
+    starts = [at for at in starts if b"lease" not in content[at : at + size]]
+    if seed % 3 == 0:  # LMDB reads a page with a wrong number all the same
+        content[rng.choice(starts)] ^= 1
+    start = rng.choice([at for at in starts if kind_of(content[at : at + size]) == BRANCH])
+    at = content.index(b"name0", start + size - 500) + 4
+    content[at : at + 5] = b"%05d" % max(0, int(content[at : at + 5]) + [-500, -2, 1, 500][seed % 4])
+    path.write_bytes(content)
+
+    with closing(StoreVersion(path, readonly=True)) as version, closing(BackendReader(version)) as reader:
+        found = sum(reader.txn.get(key, None, version.dbs[LEASE]) is not None for key in keys)
+        with pytest.raises(StoreDamaged, match=f"find {found} of 1500") if found < len(keys) else nullcontext():
+            verify_store(reader)
 
 
 def test_corruption_that_a_native_export_finds_stops_the_sender(tmp_path):

@@ -106,8 +106,12 @@ class PageFile:
 
     def read_kind(self, number: int) -> int:
         """Return what `kind_of` says of a page, but read only its head."""
+        return kind_of(self.read_head(number))
+
+    def read_head(self, number: int) -> bytes:
+        """Return the head of a page; empty if it is damaged."""
         head = self._read(number * self.page_bytes, HEADER_BYTES)
-        return kind_of(head) if len(head) == HEADER_BYTES and struct.unpack_from("<Q", head)[0] == number else 0
+        return head if len(head) == HEADER_BYTES and struct.unpack_from("<Q", head)[0] == number else _MISSING
 
     def prefetch(self, number: int, count: int = 1) -> None:
         system.prefetch(self._descriptor, number * self.page_bytes, count * self.page_bytes)

@@ -6,7 +6,6 @@ page makes them inexact, but raises no error.
 
 from __future__ import annotations
 
-import random
 from bisect import bisect_left, bisect_right
 from collections.abc import Generator, Iterator
 from functools import partial
@@ -30,6 +29,7 @@ SAMPLE_RECORDS: Final = 16_000
 RUN_LEAVES: Final = 8
 _OFFSET_BYTES: Final = 2  # of each node, in the head of its page
 _FLAGS_AT: Final = 4  # in a node
+_LOWER_AT: Final = 12  # in the head of a page: where its offsets end
 _DEPTH_MAX: Final = 32  # LMDB's CURSOR_STACK
 
 
@@ -76,6 +76,22 @@ class Tree:
                 yield _child_at(page, offset)
             else:
                 yield from self._iterate_leaves(_child_at(page, offset), depth - 1, start)
+
+    def count_leaf_records(self) -> Iterator[int]:
+        """Yield the number of records of each leaf in turn, and 0 for a page that is not valid. Only heads are read."""
+        return self._count_records(self._root, self._depth) if self._depth > 1 else iter(())
+
+    def _count_records(self, branch: int, depth: int) -> Iterator[int]:
+        page, offsets = self._read_branch(branch)
+        if not offsets:
+            yield 0
+        for offset in offsets:
+            if depth > 2:
+                yield from self._count_records(_child_at(page, offset), depth - 1)
+            else:
+                head = self._file.read_head(_child_at(page, offset))
+                lower = _number(head, _LOWER_AT, 2) if kind_of(head) == LEAF else 0
+                yield max(0, lower - HEADER_BYTES) // _OFFSET_BYTES
 
     def read_leaf(self, number: int, start: bytes) -> tuple[int, Iterator[tuple[int, int, int]]]:
         """Return how many records a leaf has from `start` on, and their `_iterate_values`."""
@@ -160,6 +176,8 @@ class Tree:
 
 
 def _choose_places(stretch: int) -> Iterator[int]:
+    import random  # the child process of a snapshot does without it
+
     rng, start = random.Random(0), 0
     while True:
         first = start + rng.randint(0, stretch - RUN_LEAVES)
