@@ -89,11 +89,14 @@ class StoreReader:
         self.close()
 
 
-def defragment_store(file: Path, on_begin: Callable[[StoreSize], None]) -> StoreSize:
-    """Defragment a store: call `on_begin` with the old size, return the new. Raise StorageError."""
+def defragment_store(file: Path, on_begin: Callable[[StoreSize], None], *, is_checked: bool = False) -> StoreSize:
+    """Defragment a store: call `on_begin` with the old size, return the new. Raise StorageError.
+
+    `is_checked`: the caller has just checked the file's pages.
+    """
     try:
         file.stat()  # a missing store is not created
-        with closing(StoreFolder(file)) as store, closing(store.open_current(0)) as old:
+        with closing(StoreFolder(file, is_checked=is_checked)) as store, closing(store.open_current(0)) as old:
             on_begin(_size_of(old))
             return _replace_by_copy(store, old)
     except (lmdb.Error, OSError) as error:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Final
@@ -40,7 +41,8 @@ def defragment(data_dir: str, lock_seconds: float = inf) -> None:
         wait_for_lock(str(lock), lock_seconds, lambda: print_error(WAITING.format(directory.db)))
     with rewriting_database(directory, print_error):
         database = get_database_to_rewrite(directory)
-        _run(os.path.normpath(database.path), _defragment_bolt if database.is_bolt else defragment_store)
+        work = _defragment_bolt if database.is_bolt else partial(defragment_store, is_checked=True)
+        _run(os.path.normpath(database.path), work)
 
 
 def _defragment_bolt(path: Path, on_begin: Callable[[StoreSize], None]) -> StoreSize:
