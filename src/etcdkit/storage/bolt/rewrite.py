@@ -21,7 +21,8 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import BoltReader, Item
 from etcdkit.storage.bolt.writer import BoltWriter
 
-WRITE_BUFFER_BYTES: Final = 1024 * 1024
+# Small enough to stay in the processor's cache until it is written.
+WRITE_BUFFER_BYTES: Final = 256 * 1024
 # A member's start removes files with such names: etcd's unfinished defragmentations are called db.tmp.<number>.
 TEMPORARY_SUFFIX: Final = ".tmp.rewrite"
 
