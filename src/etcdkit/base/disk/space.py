@@ -29,9 +29,7 @@ from __future__ import annotations
 
 import errno
 import os
-import shutil
 import sys
-import tempfile
 from pathlib import Path
 from typing import Final
 
@@ -48,12 +46,14 @@ UNKNOWN_BYTES: Final = sys.maxsize
 
 def free_bytes(path: Path | str) -> int:
     """Return the free space of the disk that holds `path`, or UNKNOWN_BYTES. Raise OSError."""
-    usage = shutil.disk_usage(path)
-    return usage.free if usage.total else UNKNOWN_BYTES
+    disk = os.statvfs(path)
+    return disk.f_bavail * disk.f_frsize if disk.f_blocks * disk.f_frsize else UNKNOWN_BYTES
 
 
 def is_full(folder: Path) -> bool:
     """Return whether `folder` has no room for a small file. It tries one: the free space does not show a quota."""
+    import tempfile  # the child processes of a member do without it
+
     try:
         check_room(folder, 0, reserve_bytes=RESERVE_BYTES_MIN)
         with tempfile.TemporaryFile(dir=folder) as file:

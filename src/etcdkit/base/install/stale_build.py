@@ -55,7 +55,10 @@ def find_changed(checkout: Path) -> str:
         digest, _, source = line.partition("  ")
         path = f"{checkout}/{source}"
         # The time alone does not suffice: a checkout of another branch and back changes it. So newer files are hashed.
-        if not os.path.exists(path) or (os.stat(path).st_mtime > noted_at and _digest_of(path) != digest):
+        try:
+            if os.stat(path).st_mtime > noted_at and _digest_of(path) != digest:
+                return source
+        except OSError:
             return source
     return ""
 

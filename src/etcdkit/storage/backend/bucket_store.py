@@ -9,13 +9,15 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
-from etcdkit.storage.backend.hashing import HashJob
-from etcdkit.storage.backend.jobs.defragment_job import DefragmentJob
 from etcdkit.storage.backend.reader import BackendReader, Item
 from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.schema.buckets import Bucket
+
+if TYPE_CHECKING:  # offline commands run no jobs
+    from etcdkit.storage.backend.hashing import HashJob
+    from etcdkit.storage.backend.jobs.defragment_job import DefragmentJob
 
 
 class View(Protocol):

@@ -11,7 +11,6 @@ schema.buckets.WITH_LONG_KEYS.
 
 from __future__ import annotations
 
-from hashlib import sha256
 from struct import Struct
 from typing import Final
 
@@ -30,6 +29,8 @@ def is_stored_under_digest(key: bytes) -> bool:
 def stored_key(key: bytes) -> bytes:
     """Return the LMDB key of `key`."""
     if is_stored_under_digest(key):
+        from hashlib import sha256  # it loads OpenSSL, which a defragmentation's child process does without
+
         return PREFIX + sha256(key).digest()
     return key
 
@@ -37,7 +38,7 @@ def stored_key(key: bytes) -> bytes:
 def stored_item(key: bytes, value: bytes) -> tuple[bytes, bytes]:
     """Return what LMDB holds for (key, value)."""
     if is_stored_under_digest(key):
-        return PREFIX + sha256(key).digest(), _LENGTH.pack(len(key)) + key + value
+        return stored_key(key), _LENGTH.pack(len(key)) + key + value
     return key, value
 
 

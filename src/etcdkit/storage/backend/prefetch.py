@@ -26,8 +26,6 @@ from itertools import islice
 from time import perf_counter
 from typing import Any, Final
 
-from sortedcontainers import SortedDict
-
 from etcdkit.base.host import system
 from etcdkit.base.host.memory_limit import find_page_cache_bytes
 from etcdkit.storage.backend.pages.page_file import PageFile
@@ -74,7 +72,11 @@ class Prefetcher:
         self.disk_reads = 0  # How many look-ups and chunks have read from the disk.
         # LMDB tells the size of a value only after reading it, so scans and commits note the large records here.
         # The first look-up replaces None by the range of pages, which never move within a store version.
-        self.large_records = SortedDict()
+        self.large_records: Any = {}
+        if is_enabled:
+            from sortedcontainers import SortedDict  # it would be a tenth of the imports of a child process
+
+            self.large_records = SortedDict()
         self._disk_input = system.count_disk_input()
         self._cold_rounds = 0
         self._scan_position = (b"", b"")  # where the last scan has paused: its database and its next key

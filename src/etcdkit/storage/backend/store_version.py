@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import fcntl
 import os
-import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -254,6 +253,8 @@ class StoreFolder:
         with suppress(OSError):  # another file system, or one without hard links
             os.link(file, path)
             return path
+        import shutil  # with its compression modules, it would be a tenth of the imports of a child process
+
         size = file.stat().st_size
         check_copy(self.directory, store_bytes=size, missing_bytes=size)
         try:

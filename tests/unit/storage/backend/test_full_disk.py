@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import shutil
+import os
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -18,9 +18,9 @@ from tests.support.small_disk import MIB, small_disk
 def test_a_full_disk_is_named_and_another_failure_stays(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     failure = StorageError("backend: mdb_txn_commit: Input/output error")
 
-    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(total=1 << 31, free=1 << 30))
+    monkeypatch.setattr(os, "statvfs", lambda path: SimpleNamespace(f_frsize=4096, f_blocks=1 << 19, f_bavail=1 << 18))
     assert explain_failure(failure, tmp_path) is failure
-    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(total=1 << 31, free=4096))
+    monkeypatch.setattr(os, "statvfs", lambda path: SimpleNamespace(f_frsize=4096, f_blocks=1 << 19, f_bavail=1))
     explained = str(explain_failure(failure, tmp_path))
 
     assert explained.startswith(f"{failure}: no space left on device below {tmp_path}: ")

@@ -11,7 +11,6 @@ from __future__ import annotations
 import marshal
 import os
 import struct
-import tempfile
 import threading
 from collections.abc import Iterator
 from contextlib import suppress
@@ -31,6 +30,8 @@ class Journal:
     """The writing side. A failure is kept in `error`: it ends the defragmentation, never a commit."""
 
     def __init__(self, directory: Path) -> None:
+        import tempfile  # the child process, which only reads the journal, does without it
+
         self._directory = directory
         self._file = tempfile.TemporaryFile(dir=directory)
         self._lock = threading.Lock()  # `flush` and `close` run on different threads
