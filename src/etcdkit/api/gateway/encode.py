@@ -16,7 +16,7 @@ from etcdkit.api.gateway.schema import BOOL, BYTES, ENUM, INT64, TEXT, UINT32, M
 from etcdkit.base.invariant import InvariantError
 from etcdkit.state.mvcc.answer import Content, Steps, join
 
-_SIGN: Final = 1 << 63
+_SIGN_BIT: Final = 63
 _RANGE: Final = 1 << 64
 # Fields that are read, and items of a list that are written, between two yields.
 _STEP_FIELDS: Final = 256
@@ -24,7 +24,37 @@ _STEP_ITEMS: Final = 64
 # A chunk ends after the item with which it reaches this length.
 CHUNK_CHARACTERS: Final = 256 * 1024
 
-_Values = dict[int, list[int | Content]]
+_Value = int | Content
+
+
+class _Text:
+    """The text of one chunk. Compiled code appends to a list much faster than it calls a method of BytesIO."""
+
+    __slots__ = ("size", "_pieces", "_joined")
+
+    def __init__(self) -> None:
+        self.size = 0
+        self._pieces: list[bytes] = []
+        self._joined = BytesIO()
+
+    def write(self, piece: bytes) -> None:
+        self._pieces.append(piece)
+        self.size += len(piece)
+
+    def write_quoted(self, piece: bytes) -> None:
+        self.write(b'"')
+        self.write(piece)
+        self.write(b'"')
+
+    def compact(self) -> None:
+        """Free the small pieces, which take several times the memory of their text."""
+        self._joined.write(b"".join(self._pieces))
+        self._pieces = []
+
+    def take(self) -> bytes:
+        self.compact()
+        joined, self._joined, self.size = self._joined, BytesIO(), 0
+        return joined.getvalue()
 
 
 class JsonEncoder:
@@ -33,21 +63,19 @@ class JsonEncoder:
     def __init__(self, schema: MessageSchema, message: Content) -> None:
         """If `message` is a list, it is emptied: each piece is freed once it is written."""
         self.is_done = False
-        self._text = BytesIO()
+        self._text = _Text()
         self._steps = _message_steps(schema, message, self._text)
 
     def chunk_steps(self) -> Steps[bytes]:
         """Return the next chunk."""
         for _ in self._steps:
-            if self._text.tell() >= CHUNK_CHARACTERS:
+            if self._text.size >= CHUNK_CHARACTERS:
                 break
+            self._text.compact()
             yield
         else:
             self.is_done = True
-        chunk = self._text.getvalue()
-        self._text.seek(0)
-        self._text.truncate()
-        return chunk
+        return self._text.take()
 
 
 def write_steps(schema: MessageSchema, message: Content) -> Steps[bytes]:
@@ -60,34 +88,32 @@ def write_steps(schema: MessageSchema, message: Content) -> Steps[bytes]:
     return b"".join(chunks)
 
 
-def _message_steps(schema: MessageSchema, message: Content, text: BytesIO) -> Steps[None]:
-    values: _Values = {}
+def _message_steps(schema: MessageSchema, message: Content, text: _Text) -> Steps[None]:
+    values: list[_Value | None] = [None] * len(schema.fields)
+    lists: dict[int, list[_Value]] = {}
     reader = _Reader(message)
-    while _read_fields(schema, reader, values):
+    while _read_fields(schema, reader, values, lists):
         yield
     text.write(b"{")
-    comma = b""
+    is_first = True
     for field in schema.fields:
-        found = values.get(field.number)
-        if found is None:
+        value = values[field.place]
+        if value is None or not (field.is_repeated or field.type_ is not None or field.oneof or value):
             continue
-        label = comma + field.label
+        if not is_first:
+            text.write(b",")
+        is_first = False
+        text.write(field.label)
         if field.is_repeated:
-            text.write(label)
-            yield from _list_steps(field, found, text)
-        elif field.type_ is not None and not isinstance(found[-1], int):
-            text.write(label)
-            yield from _message_steps(field.type_, found[-1], text)
-        elif found[-1] or field.oneof:
-            text.write(label)
-            text.write(_write(field, found[-1]))
+            yield from _list_steps(field, lists[field.place], text)
+        elif field.type_ is not None and not isinstance(value, int):
+            yield from _message_steps(field.type_, value, text)
         else:
-            continue
-        comma = b","
+            _write(field, value, text)
     text.write(b"}")
 
 
-def _list_steps(field: MessageField, items: list[int | Content], text: BytesIO) -> Steps[None]:
+def _list_steps(field: MessageField, items: list[_Value], text: _Text) -> Steps[None]:
     items.reverse()
     text.write(b"[")
     while items:
@@ -95,28 +121,36 @@ def _list_steps(field: MessageField, items: list[int | Content], text: BytesIO) 
         if field.type_ is not None and not isinstance(item, int):
             yield from _message_steps(field.type_, item, text)
         else:
-            text.write(_write(field, item))
+            _write(field, item, text)
         text.write(b"," if items else b"]")
-        if not len(items) % _STEP_ITEMS or text.tell() >= CHUNK_CHARACTERS:
+        if not len(items) % _STEP_ITEMS or text.size >= CHUNK_CHARACTERS:
             yield
 
 
-def _read_fields(schema: MessageSchema, reader: _Reader, values: _Values) -> bool:
-    """Add the fields of one step to `values`; return whether there may be more."""
+def _read_fields(
+    schema: MessageSchema, reader: _Reader, values: list[_Value | None], lists: dict[int, list[_Value]]
+) -> bool:
+    """Read the fields of one step; return whether there may be more.
+
+    At the place of a field, `values` gets its last value, and `lists` all values if it is repeated.
+    """
     for _ in range(_STEP_FIELDS):
         if not reader.has_more():
             return False
         tag = reader.read_varint()
         number, wire_type = tag >> 3, tag & 7
-        value: int | Content
+        value: _Value
         if wire_type == 0:
             value = reader.read_varint()
         elif wire_type == 2:
             value = reader.read(reader.read_varint())
         else:
             raise InvariantError(f"{schema.name} has no field of wire type {wire_type}")
-        if number in schema.by_number:
-            values.setdefault(number, []).append(value)
+        field = schema.by_number.get(number)
+        if field is not None:
+            values[field.place] = value
+            if field.is_repeated:
+                lists.setdefault(field.place, []).append(value)
     return True
 
 
@@ -126,7 +160,8 @@ class _Reader:
     __slots__ = ("_piece", "_at", "_rest")
 
     def __init__(self, message: Content) -> None:
-        self._piece, self._rest = (message, []) if isinstance(message, bytes) else (b"", message)
+        self._piece = message if isinstance(message, bytes) else b""
+        self._rest = [] if isinstance(message, bytes) else message
         self._at = 0
         self._rest.reverse()
 
@@ -150,36 +185,47 @@ class _Reader:
         raise InvariantError("a response ends inside a number")
 
     def read(self, size: int) -> Content:
-        parts = []
-        while size:
-            if not self.has_more():
-                raise InvariantError("a response ends inside a field")
-            part = self._piece
-            if self._at or size < len(part):  # in compiled code, a slice of the whole piece is a copy
-                part = part[self._at : self._at + size]
-            self._at += len(part)
-            size -= len(part)
-            parts.append(part)
-        return parts[0] if len(parts) == 1 else parts
+        part = self._read_part(size) if size else b""
+        if len(part) == size:
+            return part
+        parts = [part]
+        while size := size - len(parts[-1]):
+            parts.append(self._read_part(size))
+        return parts
+
+    def _read_part(self, size_max: int) -> bytes:
+        if not self.has_more():
+            raise InvariantError("a response ends inside a field")
+        part = self._piece
+        if self._at or size_max < len(part):  # in compiled code, a slice of the whole piece is a copy
+            part = part[self._at : self._at + size_max]
+        self._at += len(part)
+        return part
 
 
-def _write(field: MessageField, value: int | Content) -> bytes:
+def _write(field: MessageField, value: _Value, text: _Text) -> None:
     kind = field.kind
     if not isinstance(value, int):
         if kind == BYTES:
-            return b'"%s"' % b2a_base64(join(value), newline=False)
-        if kind == TEXT:
-            return write_text(join(value).decode("utf-8", "replace")).encode()
-        raise InvariantError(f"{field.name} is no number on the wire")
-    if kind == BOOL:
-        return b"true" if value else b"false"
-    if kind == UINT32:
-        return b"%d" % value
-    if kind == ENUM:
-        return _write_enum(field, value).encode()
-    return b'"%d"' % (value - _RANGE if kind == INT64 and value >= _SIGN else value)
+            text.write_quoted(b2a_base64(join(value), newline=False))
+        elif kind == TEXT:
+            text.write(write_text(join(value).decode("utf-8", "replace")).encode())
+        else:
+            raise InvariantError(f"{field.name} is no number on the wire")
+    elif kind == BOOL:
+        text.write(b"true" if value else b"false")
+    elif kind == UINT32:
+        text.write(str(value).encode())
+    elif kind == ENUM:
+        text.write(_write_enum(field, value).encode())
+    else:
+        text.write_quoted(str(_to_signed(value) if kind == INT64 else value).encode())
+
+
+def _to_signed(value: int) -> int:
+    return value - _RANGE if value >> _SIGN_BIT else value
 
 
 def _write_enum(field: MessageField, value: int) -> str:
     name = field.names.get(value)
-    return f'"{name}"' if name is not None else str(value - _RANGE if value >= _SIGN else value)
+    return f'"{name}"' if name is not None else str(_to_signed(value))

@@ -14,7 +14,14 @@ from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb.fields import is_repeated
 
-BOOL, INT64, UINT64, UINT32, ENUM, TEXT, BYTES, MESSAGE = range(8)
+BOOL: Final = 0
+INT64: Final = 1
+UINT64: Final = 2
+UINT32: Final = 3
+ENUM: Final = 4
+TEXT: Final = 5
+BYTES: Final = 6
+MESSAGE: Final = 7
 
 _VARINT: Final = 0
 _LENGTH_DELIMITED: Final = 2
@@ -40,6 +47,7 @@ class MessageField:
         "name",
         "json_name",
         "number",
+        "place",
         "kind",
         "is_repeated",
         "oneof",
@@ -53,10 +61,11 @@ class MessageField:
         "unwritten",
     )
 
-    def __init__(self, field: FieldDescriptor) -> None:
+    def __init__(self, field: FieldDescriptor, place: int) -> None:
         self.name: str = field.name
         self.json_name: str = field.json_name
         self.number: int = field.number
+        self.place = place  # among the fields of its message
         self.kind: int = _kind_of(field)
         self.is_repeated: bool = is_repeated(field)
         self.oneof: str = field.containing_oneof.name if field.containing_oneof is not None else ""
@@ -96,7 +105,7 @@ def schema_of(descriptor: Descriptor) -> MessageSchema:
         return known
     message = _SCHEMAS[descriptor.full_name] = MessageSchema(descriptor.name)
     for declared in descriptor.fields:
-        field = MessageField(declared)
+        field = MessageField(declared, len(message.fields))
         if field.kind == MESSAGE:
             field.type_ = schema_of(_message_type(declared))
         message.fields.append(field)
