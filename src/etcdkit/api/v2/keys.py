@@ -181,7 +181,7 @@ class KeysHandler:
     def tell(self, event: V2Event) -> bytes:
         """Return an event as JSON. The last one is kept, because usually many clients wait for the same event."""
         if self._told is None or self._told[0] is not event:
-            self._told = event, f"{encode_answer(event)}\n".encode()
+            self._told = event, encode_answer(event)
         return self._told[1]
 
     def forget(self, watcher: V2Watcher, guard_id: int) -> None:
@@ -192,8 +192,8 @@ class KeysHandler:
         """Return the response to a successful request."""
         is_created = event.action == CREATE or (event.action == SET and event.prev_node is None)
         are_nodes_shown = not (hides_nodes and event.action in _HIDING_ACTIONS)
-        body = encode_answer(event, are_nodes_shown=are_nodes_shown) + "\n"
-        return HttpResponse(201 if is_created else 200, self._head(event.etcd_index), body.encode())
+        body = encode_answer(event, are_nodes_shown=are_nodes_shown)
+        return HttpResponse(201 if is_created else 200, self._head(event.etcd_index), body)
 
     def refuse(self, error: V2Error | EtcdError) -> HttpResponse:
         """Return the response to a failed request. Errors without a v2 code are internal errors there."""

@@ -101,8 +101,10 @@ def encode_string(text: str) -> str:
 
 
 def _escape_quotes(text: str) -> str:
-    # The backslash comes first, because the other escapes contain one.
-    return text.replace("\\", "\\\\").replace('"', '\\"')
+    # The backslash comes first, because the other escapes contain one. `in` searches much faster than `replace`.
+    if "\\" in text:
+        text = text.replace("\\", "\\\\")
+    return text.replace('"', '\\"') if '"' in text else text
 
 
 def _escape_specials(text: str) -> str:
@@ -138,14 +140,17 @@ def decode_time(text: str) -> int:
     return seconds * _NS_PER_SECOND + int((match[2] or "").ljust(9, "0"))
 
 
-def encode_answer(event: V2Event, *, are_nodes_shown: bool = True) -> str:
-    """Return an event as v2 clients get it: keys without their namespace, and no `refresh` field."""
-    parts = [f'"action":"{event.action}"']
+def encode_answer(event: V2Event, *, are_nodes_shown: bool = True) -> bytes:
+    """Return an event as v2 clients get it: one line, keys without their namespace, and no `refresh` field."""
+    parts = ['{"action":"', event.action, '"']
     if are_nodes_shown:
-        parts.append(f'"node":{encode_view(event.node, _NAMESPACE_LENGTH)}')
+        parts.append(',"node":')
+        _add_view(parts, event.node, _NAMESPACE_LENGTH)
         if event.prev_node is not None:
-            parts.append(f'"prevNode":{encode_view(event.prev_node, _NAMESPACE_LENGTH)}')
-    return "{" + ",".join(parts) + "}"
+            parts.append(',"prevNode":')
+            _add_view(parts, event.prev_node, _NAMESPACE_LENGTH)
+    parts.append("}")
+    return _escape_specials("".join(parts)).encode() + b"\n"
 
 
 def encode_event(event: V2Event) -> str:
@@ -158,40 +163,51 @@ def encode_event(event: V2Event) -> str:
     return "{" + ",".join(parts) + "}"
 
 
-def encode_view(view: NodeView, cut: int = 0) -> str:
-    """Return a node without empty fields; only an empty value is kept. Keys lose their first `cut` characters."""
+def encode_view(view: NodeView) -> str:
     parts: list[str] = []
-    _add_view(parts, view, cut)
+    _add_view(parts, view, 0)
     return _escape_specials("".join(parts))
 
 
 def _add_view(parts: list[str], view: NodeView, cut: int) -> None:
+    """Add a node without empty fields; only an empty value is kept. Keys lose their first `cut` characters."""
     parts.append("{")
     first = len(parts)
     if len(view.key) > cut:
-        parts.append(f',"key":"{_escape_quotes(view.key[cut:])}"')
+        _add_string(parts, '"key":"', view.key[cut:])
     if view.value is not None:
-        parts.append(f',"value":"{_escape_quotes(view.value)}"')
+        _add_string(parts, '"value":"', view.value)
     if view.is_dir:
-        parts.append(',"dir":true')
+        parts.append('"dir":true,')
     if view.expire_ns:
-        parts.append(f',"expiration":"{encode_time(view.expire_ns)}"')
+        _add_string(parts, '"expiration":"', encode_time(view.expire_ns))
     if view.ttl:
-        parts.append(f',"ttl":{view.ttl}')
+        _add_number(parts, '"ttl":', view.ttl)
     if view.nodes:
-        separator = ',"nodes":['
+        parts.append('"nodes":[')
         for node in view.nodes:
-            parts.append(separator)
             _add_view(parts, node, cut)
-            separator = ","
-        parts.append("]")
+            parts.append(",")
+        parts[-1] = "],"
     if view.modified_index:
-        parts.append(f',"modifiedIndex":{view.modified_index}')
+        _add_number(parts, '"modifiedIndex":', view.modified_index)
     if view.created_index:
-        parts.append(f',"createdIndex":{view.created_index}')
+        _add_number(parts, '"createdIndex":', view.created_index)
     if len(parts) > first:
-        parts[first] = parts[first][1:]  # no comma before the first field
+        parts[-1] = parts[-1][:-1]  # no comma after the last field
     parts.append("}")
+
+
+def _add_string(parts: list[str], label: str, text: str) -> None:
+    parts.append(label)
+    parts.append(_escape_quotes(text))
+    parts.append('",')
+
+
+def _add_number(parts: list[str], label: str, number: int) -> None:
+    parts.append(label)
+    parts.append(str(number))
+    parts.append(",")
 
 
 def _decode_node(data: dict[str, Any], parent: Node | None, depth: int) -> Node:

@@ -14,6 +14,7 @@ Upstream: server/etcdserver/api/v2store/node.go.
 
 from __future__ import annotations
 
+from operator import attrgetter
 from typing import Final
 
 from etcdkit.state.v2store.event import NodeView
@@ -24,6 +25,7 @@ NODE_BYTES: Final = 300
 # A recursive view shows directories below this without their nodes, because it is made by recursion. Our API refuses
 # such paths; members in Go accept them.
 SHOWN_DEPTH_MAX: Final = 200
+_read_path: Final = attrgetter("path")
 
 
 class Node:
@@ -111,8 +113,10 @@ class Node:
     def _view_children(self, *, is_recursive: bool, now_ns: int) -> list[NodeView]:
         """Return the children that are not hidden, sorted by name. etcd sorts them only on demand."""
         assert self.children is not None
+        # The view needs the paths anyway. Names are further objects, which are seldom in the processor's cache.
+        hidden = self.path.removesuffix("/") + "/_"
         return [
-            self.children[name].view(is_recursive=is_recursive, now_ns=now_ns)
-            for name in sorted(self.children)
-            if not name.startswith("_")
+            child.view(is_recursive=is_recursive, now_ns=now_ns)
+            for child in sorted(self.children.values(), key=_read_path)
+            if not child.path.startswith(hidden)
         ]
