@@ -11,8 +11,7 @@ Hot paths use `try`, which costs nothing, and call `report_failure`.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ContextDecorator
 
 from etcdkit.base.invariant import InvariantError, StorageError
 
@@ -29,10 +28,17 @@ def report_failure(work: str, error: Exception) -> None:
     asyncio.get_running_loop().call_exception_handler({"message": f"{work} failed", "exception": error})
 
 
-@contextmanager
-def isolated(work: str) -> Iterator[None]:
-    """Report an exception of the block, and continue after it."""
-    try:
-        yield
-    except Exception as error:
-        report_failure(work, error)
+class isolated(ContextDecorator):
+    """Reports an exception of the block, and continues after it."""
+
+    def __init__(self, work: str) -> None:
+        self._work = work
+
+    def __enter__(self) -> None:
+        return None
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        if not isinstance(error, Exception):
+            return False
+        report_failure(self._work, error)
+        return True
