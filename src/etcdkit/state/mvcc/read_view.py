@@ -128,7 +128,8 @@ class ReadView:
         states: list[KvState] = []
         if query.needs_states:
             states = query.filter((yield from self.states_steps(keys, revision, drops_lease or not query.keys_only)))
-            keys = [state.key for state in states]
+            if query.needs_values or not query.keys_only:
+                keys = [state.key for state in states]
         if query.needs_values:
             yield from self._rank_values_steps(query, index.find_records(keys, revision), states, revision)
             return []
