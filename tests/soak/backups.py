@@ -16,6 +16,7 @@ from tests.support.patience import PATIENCE_SECONDS, until
 def running_archiver(cluster):
     command = [ours_binary("etcdctl"), f"--endpoints={cluster.endpoints}", *cluster.ctl_flags, "snapshot", "save"]
     command += ["--incremental", "--every=10s", "--full-every=5m", "--keep=2", cluster.folder / "archives"]
+    command += ["--allow-missing-v2"]  # the load also writes a v2 key, which no incremental archive can have
     with (cluster.folder / "archiver.log").open("wb") as log:
         with subprocess.Popen(command, stdout=log, stderr=log, env=clean_environment()) as archiver:
             try:
