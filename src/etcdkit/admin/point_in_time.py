@@ -37,13 +37,13 @@ from etcdkit.admin.archive.lineage import list_lost_ends, read_compact_revision,
 from etcdkit.admin.archive.overview import describe_history
 from etcdkit.admin.archive.replay import ArchiveReplay
 from etcdkit.admin.archive.timeline import check_is_covered, describe_doubt, format_time, read_noted, read_records
-from etcdkit.admin.archive.verify import TIMES_BUCKET, ArchiveDamaged, verify_archive
+from etcdkit.admin.archive.verify import TIMES_BUCKET, V2_WITHHELD, ArchiveDamaged, verify_archive
 from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.errors import AdminError, InvalidSetting, file_errors
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
-from etcdkit.storage.bolt.v2_trailer import append_trailer, has_trailer, read_trailer
+from etcdkit.storage.bolt.v2_trailer import append_trailer, has_trailer, lacks_withheld_store, read_trailer
 
 STILL_RUNNING: Final = "An archiver that still runs saves what it has seen since when it is stopped"
 
@@ -224,6 +224,8 @@ def check_chain(chain: Sequence[Archive], log: AdminLog) -> None:
             raise ArchiveDamaged(f"{archive.path} is corrupt: {error}") from None
     if has_trailer(chain[0].path):
         log.info(f"The v2 keys are those of {format_time(chain[0].time_ms)}")
+    elif lacks_withheld_store(chain[0].path):
+        log.warn(V2_WITHHELD)
     if len(chain) == 1:
         return
     read_state(chain)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, SupportsIndex
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog
 from etcdkit.admin.advice import check_not_left_behind, check_nothing_missing, report_of
+from etcdkit.admin.archive.verify import V2_WITHHELD
 from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.errors import AdminError, InvalidDatabase, InvalidSetting, reason_of
 from etcdkit.admin.later_requests import describe_foreign_log, find_member
@@ -31,6 +32,7 @@ from etcdkit.server.bootstrap.revision_bump import BUMP_DEFAULT
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.state.members import Member
 from etcdkit.storage.bolt.pages import BoltError
+from etcdkit.storage.bolt.v2_trailer import lacks_withheld_store
 from etcdkit.storage.wal.directory import is_empty_mount
 
 if TYPE_CHECKING:
@@ -125,6 +127,8 @@ def restore(
         log.step("restored snapshot", places)
     if settings.bump_revision == BUMP_DEFAULT:
         log.advise(IF_REPEATED)
+    if os.path.isfile(source) and lacks_withheld_store(Path(source)):
+        archive_log.warn(V2_WITHHELD)
     report.uncertain += archive_log.warnings
     report.missing += missing
     if settings.skip_hash_check and os.path.isfile(source) and not _is_verified(Path(source)):

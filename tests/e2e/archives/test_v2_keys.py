@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from etcdkit import AsyncClient, Client, EtcdError
+from etcdkit import AsyncClient, Client, EtcdError, admin
 from etcdkit.admin.archive.folder import list_archives
 from etcdkit.admin.backup.saver import METRICS_NAME
 from tests.e2e.archives.archiver import Archiver
@@ -136,6 +136,24 @@ def test_the_snapshot_itself_shows_that_its_v2_keys_are_withheld(member, tmp_pat
         for words in ([tmp_path / "file"], [tmp_path / "folder", "--keep=1"]):
             refused = save(closed, *words)
             assert refused.returncode == 1 and "has keys of the v2 API" in refused.stderr
+
+
+@pytest.mark.parametrize("is_withheld", [False, True])
+def test_a_restore_and_a_check_name_withheld_v2_keys(member, tmp_path, is_withheld):
+    """Other programs save such a snapshot without a word."""
+    folder = tmp_path / "folder"
+    fill(member)
+    if is_withheld:
+        enable_v2_authentication(member)
+    assert save(member, folder, "--keep=1", "--allow-missing-v2").returncode == 0
+    file = list_archives(folder)[0].path
+
+    for words in (["verify", file], ["restore", file, f"--data-dir={tmp_path}/command"]):
+        done = run(ours_binary("etcdutl"), "snapshot", *words)
+        assert done.returncode == 0 and ("has withheld" in done.stdout + done.stderr) == is_withheld
+    for source, point in ((file, None), (folder, admin.PointInTime())):
+        report = admin.restore(source, tmp_path / f"of {source.name}", point=point)
+        assert ["has withheld" in text for text in report.uncertain] == [True] * is_withheld
 
 
 def save_by_client(member, path, login, **options):

@@ -27,12 +27,18 @@ from etcdkit.pb import auth_pb2, kv_pb2
 from etcdkit.pb.logged import parse_logged
 from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused, check_digest
 from etcdkit.storage.bolt.reader import BoltReader, Item
+from etcdkit.storage.bolt.v2_trailer import lacks_withheld_store
 from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.schema.revisions import decode_revision, is_revision, is_tombstone
 
 # Only incremental archives have it: unix time in milliseconds, u64 big-endian -> revision, u64 big-endian.
 TIMES_BUCKET: Final = b"times"
 U64_BYTES: Final = 8
+V2_WITHHELD: Final = (
+    "the member has withheld its v2 keys, users and roles from this snapshot, because only v2 had authentication. A "
+    "cluster that is restored from it lacks them, and its v2 API needs no password. A restore from a member's data "
+    "directory has them"
+)
 
 
 class ArchiveDamaged(AdminError):
@@ -63,6 +69,8 @@ def verify_archive(path: str | Path, *, check_hash: bool = True) -> ArchiveSumma
         summary.bytes_total = os.path.getsize(path)
         with BoltReader(path) as reader:
             _verify_buckets(reader, summary)
+        if lacks_withheld_store(Path(path)):
+            summary.notes.append(V2_WITHHELD)
     except OSError as error:
         raise ArchiveDamaged(f"{path}: {reason_of(error)}") from None
     except (ArchiveRefused, StorageError) as error:
