@@ -26,6 +26,8 @@ from etcdkit.storage.backend.reader import BackendReader, Item
 
 # A multiple of every page size, and at least the two meta pages.
 PIECE_BYTES: Final = 256 * 1024
+# With fewer records in a leaf, to find its ends costs more than to look up all its keys.
+LEAF_RECORDS_MIN: Final = 8
 
 _LEAK_TEXT: Final = "the store has pages that are neither used nor free"
 _LAST_PAGE_OFFSET: Final = 136  # in a meta page
@@ -41,10 +43,12 @@ def verify_store(reader: BackendReader) -> None:
     version, txn = reader.version, reader.txn
     try:
         for name, db, chunks in reader.list_databases():
-            # No checksum shows that the keys of the checksums are in order, so each of them is looked up.
-            tree = Tree(version.pages, b"" if name == DATABASE else txn.get(name, b""))
+            tree = Tree(version.pages, txn.get(name, b""))
+            # No checksum shows that the keys of the checksums are in order.
+            is_by_leaf = name != DATABASE and tree.records >= LEAF_RECORDS_MIN * tree.leaves
+            runs, count = (_split_at_leaves(chunks, tree), _count_in_leaf) if is_by_leaf else (chunks, _count_found)
             # In the same pass: a large store would have left the page cache before a second one.
-            found = sum(_count_found(txn, db, run) for run in _split_at_leaves(chunks, tree))
+            found = sum(count(txn, db, run) for run in runs)
             expected = txn.stat(db)["entries"]
             if found != expected:
                 raise version.damaged(f"lookups find {found} of {expected} records")
@@ -66,14 +70,18 @@ def _split_at_leaves(chunks: Iterator[list[Item]], tree: Tree) -> Iterator[list[
             left -= len(run)
 
 
-def _count_found(txn: Any, db: Any, run: list[Item]) -> int:
+def _count_in_leaf(txn: Any, db: Any, run: list[Item]) -> int:
     """Return how many of the sorted items of one leaf a lookup finds.
 
     Whatever the keys of a branch page are, a binary search never sends a larger key to an earlier child. So if the
     first and the last key lead to this leaf, all between them do.
     """
-    if len(run) > 2 and txn.get(run[0][0], None, db) is not None and txn.get(run[-1][0], None, db) is not None:
+    if txn.get(run[0][0], None, db) is not None and txn.get(run[-1][0], None, db) is not None:
         return len(run)
+    return _count_found(txn, db, run)
+
+
+def _count_found(txn: Any, db: Any, run: list[Item]) -> int:
     return sum(txn.get(key, None, db) is not None for key, _ in run)
 
 
