@@ -4,7 +4,7 @@ import json
 import socket
 import subprocess
 import sys
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 
 import pytest
@@ -13,7 +13,7 @@ from etcdkit.throwaway.target import Target
 from tests.e2e import dashboard_walk as walk
 from tests.support.browser import Browser
 from tests.support.certificates import make_tls
-from tests.support.harness import start_etcd
+from tests.support.harness import free_port, start_etcd
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.hosts.hosts import Hosts
 from tests.support.hosts.load_balancers import running_balancer
@@ -112,6 +112,22 @@ def test_a_member_that_asks_for_a_client_certificate(tmp_path):
             page.wait_text("by certificate")
             page.wait("document.querySelector('.tree .row')")
             assert "/other" not in page.text and "Edit" not in page.text
+
+
+def test_an_open_tab_takes_the_address_of_a_new_etcdctl_on_the_same_port(tmp_path, browser):
+    def is_current():
+        with suppress(AssertionError):  # Chromium refuses a script while the page reloads
+            return page.run("!!document.querySelector('.verdict.good') && !location.hash && !window.isOld")
+
+    with start_etcd(tmp_path, binary=ours_binary("etcd")) as etcd:
+        port = f"--port={free_port()}"
+        with lent(etcd.endpoint, port) as address:
+            page = browser.open(address)
+            page.wait_text("Healthy")
+        page.run("window.isOld = true")
+        with lent(etcd.endpoint, port) as address:
+            page.send("Page.navigate", {"url": address})
+            wait_until(is_current)
 
 
 @pytest.mark.needs("namespaces")

@@ -41,6 +41,8 @@ function takeSecret() {
 }
 
 const secret = takeSecret();
+// A new `etcdctl dashboard` on the same port has another secret. Its URL alone would not load an open page again.
+addEventListener("hashchange", () => location.hash.startsWith("#secret=") && location.reload());
 
 export class Refused extends Error {
   // `isUnanswered`: nothing was decided, so a write may have been carried out.
