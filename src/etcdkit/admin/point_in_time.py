@@ -37,7 +37,7 @@ from etcdkit.admin.archive.lineage import list_lost_ends, read_compact_revision,
 from etcdkit.admin.archive.overview import describe_history
 from etcdkit.admin.archive.replay import ArchiveReplay
 from etcdkit.admin.archive.timeline import check_is_covered, describe_doubt, format_time, read_noted, read_records
-from etcdkit.admin.archive.verify import TIMES_BUCKET, V2_WITHHELD, ArchiveDamaged, verify_archive
+from etcdkit.admin.archive.verify import TIMES_BUCKET, ArchiveDamaged, verify_archive
 from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.errors import AdminError, InvalidSetting, file_errors
 from etcdkit.base.invariant import StorageError
@@ -224,8 +224,6 @@ def check_chain(chain: Sequence[Archive], log: AdminLog) -> None:
             raise ArchiveDamaged(f"{archive.path} is corrupt: {error}") from None
     if has_trailer(chain[0].path):
         log.info(f"The v2 keys are those of {format_time(chain[0].time_ms)}")
-    elif lacks_withheld_store(chain[0].path):
-        log.warn(V2_WITHHELD)
     if len(chain) == 1:
         return
     read_state(chain)
@@ -262,6 +260,6 @@ def build_snapshot(chain: Sequence[Archive], revision: int, target: Path, log: A
             f"the archives lack the TTL of {len(guessed)} leases at this revision, such as {guessed[0]:x}: "
             f"they get the longest one that their id had, or else {ENDED_LEASE_SECONDS} s"
         )
-    append_trailer(target, read_trailer(chain[0].path))
+    append_trailer(target, read_trailer(chain[0].path), is_withheld=lacks_withheld_store(chain[0].path))
     append_digest(target)
     return target

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import os
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, SupportsIndex
@@ -120,6 +120,7 @@ def restore(
     archived = find_archived_revision(Path(source), is_folder=point is not None)
     archive_log = _ArchiveLog(log)
     with snapshot_at(Path(source), point, Path(data_dir), archive_log) if point else nullcontext(source) as snapshot:
+        missing += _check_withheld(Path(snapshot), settings, log)
         snap_dir = os.path.normpath(DataDir(Path(data_dir)).snap)
         places = {"path": str(snapshot), "wal-dir": wal_dir, "data-dir": data_dir, "snap-dir": snap_dir}
         log.step("restoring snapshot", places)
@@ -127,8 +128,6 @@ def restore(
         log.step("restored snapshot", places)
     if settings.bump_revision == BUMP_DEFAULT:
         log.advise(IF_REPEATED)
-    if os.path.isfile(source) and lacks_withheld_store(Path(source)):
-        archive_log.warn(V2_WITHHELD)
     report.uncertain += archive_log.warnings
     report.missing += missing
     if settings.skip_hash_check and os.path.isfile(source) and not _is_verified(Path(source)):
@@ -145,9 +144,21 @@ def _choose_source(source: str, settings: RestoreSettings, log: AdminLog) -> tup
     if cause is None:
         return str(member.path), []
     missing = f"what was written after the last commit of {source}, if anything: {cause}"
+    return source, [_accept_loss(missing, settings, log)]
+
+
+def _check_withheld(snapshot: Path, settings: RestoreSettings, log: AdminLog) -> list[str]:
+    """Return what the member has left out of its snapshot. Other programs save such a file without a word."""
+    with suppress(OSError):  # the next reader of the file says why
+        if snapshot.is_file() and lacks_withheld_store(snapshot):
+            return [_accept_loss(V2_WITHHELD, settings, log)]
+    return []
+
+
+def _accept_loss(missing: str, settings: RestoreSettings, log: AdminLog) -> str:
     check_nothing_missing([missing], accept_loss=settings.accept_loss)
     log.warn(f"going on without {missing}")
-    return source, [missing]
+    return missing
 
 
 def _is_verified(snapshot: Path) -> bool:

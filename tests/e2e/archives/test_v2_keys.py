@@ -139,7 +139,7 @@ def test_the_snapshot_itself_shows_that_its_v2_keys_are_withheld(member, tmp_pat
 
 
 @pytest.mark.parametrize("is_withheld", [False, True])
-def test_a_restore_and_a_check_name_withheld_v2_keys(member, tmp_path, is_withheld):
+def test_a_restore_without_withheld_v2_keys_needs_consent(member, tmp_path, is_withheld):
     """Other programs save such a snapshot without a word."""
     folder = tmp_path / "folder"
     fill(member)
@@ -148,12 +148,27 @@ def test_a_restore_and_a_check_name_withheld_v2_keys(member, tmp_path, is_withhe
     assert save(member, folder, "--keep=1", "--allow-missing-v2").returncode == 0
     file = list_archives(folder)[0].path
 
-    for words in (["verify", file], ["restore", file, f"--data-dir={tmp_path}/command"]):
-        done = run(ours_binary("etcdutl"), "snapshot", *words)
-        assert done.returncode == 0 and ("has withheld" in done.stdout + done.stderr) == is_withheld
+    checked = run(ours_binary("etcdutl"), "snapshot", "verify", file)
+    assert checked.returncode == 0 and ("has withheld" in checked.stdout + checked.stderr) == is_withheld
+
+    target = tmp_path / "restored"
+    command = [ours_binary("etcdutl"), "snapshot", "restore", file, f"--data-dir={target}"]
+    done = run(*command)
+    assert (done.returncode, "has withheld" in done.stderr, not target.exists()) == (is_withheld,) * 3
+    if is_withheld:
+        assert run(*command, "--accept-loss").returncode == 0
+
+    with Client([member.endpoint], timeout=PATIENCE_SECONDS) as client:
+        client.put("later", "in an incremental archive")
+    assert save(member, folder, "--incremental", "--allow-missing-v2").returncode == 0
+    assert len(list_archives(folder)) == 2
     for source, point in ((file, None), (folder, admin.PointInTime())):
-        report = admin.restore(source, tmp_path / f"of {source.name}", point=point)
-        assert ["has withheld" in text for text in report.uncertain] == [True] * is_withheld
+        target = tmp_path / f"of {source.name}"
+        if is_withheld:
+            with pytest.raises(admin.AdminError, match="has withheld.*accept_loss=True"):
+                admin.restore(source, target, point=point)
+        report = admin.restore(source, target, admin.RestoreSettings(accept_loss=is_withheld), point=point)
+        assert ["has withheld" in text for text in report.missing] == [True] * is_withheld
 
 
 def save_by_client(member, path, login, **options):

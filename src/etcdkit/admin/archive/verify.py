@@ -35,9 +35,8 @@ from etcdkit.storage.schema.revisions import decode_revision, is_revision, is_to
 TIMES_BUCKET: Final = b"times"
 U64_BYTES: Final = 8
 V2_WITHHELD: Final = (
-    "the member has withheld its v2 keys, users and roles from this snapshot, because only v2 had authentication. A "
-    "cluster that is restored from it lacks them, and its v2 API needs no password. A restore from a member's data "
-    "directory has them"
+    "the v2 keys, users and roles, which the member has withheld because only v2 had authentication. Without them, "
+    "the v2 API needs no password. A restore from a member's data directory has them"
 )
 
 
@@ -70,7 +69,7 @@ def verify_archive(path: str | Path, *, check_hash: bool = True) -> ArchiveSumma
         with BoltReader(path) as reader:
             _verify_buckets(reader, summary)
         if lacks_withheld_store(Path(path)):
-            summary.notes.append(V2_WITHHELD)
+            summary.notes.append(f"it lacks {V2_WITHHELD}")
     except OSError as error:
         raise ArchiveDamaged(f"{path}: {reason_of(error)}") from None
     except (ArchiveRefused, StorageError) as error:

@@ -7,7 +7,7 @@ from typing import Final
 from etcdkit.cli.common.flags import BOOL, STRING, UINT, CommandFlag
 
 ACCEPT_LOSS: Final = CommandFlag(
-    "accept-loss", BOOL, "false", "for a data directory: go on although the report lists MISSING writes"
+    "accept-loss", BOOL, "false", "go on although writes are MISSING, or the snapshot's v2 keys were withheld"
 )
 APPLY_UNCERTAIN: Final = CommandFlag(
     "apply-uncertain", BOOL, "false", "for a corrupt data directory: also apply requests that may have been rejected"

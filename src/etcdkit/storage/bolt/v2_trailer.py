@@ -33,10 +33,10 @@ def encode_trailer(v2_json: bytes, *, is_withheld: bool = False) -> bytes:
     return b"".join([v2_json, bytes(_count_zeros(len(v2_json))), _FOOTER.pack(_MARK, len(v2_json))])
 
 
-def append_trailer(path: Path, v2_json: bytes) -> None:
+def append_trailer(path: Path, v2_json: bytes, *, is_withheld: bool = False) -> None:
     """Add the trailer to a bbolt file that has no SHA-256 yet. Raise OSError."""
     with open(path, "ab") as file:
-        file.write(encode_trailer(v2_json))
+        file.write(encode_trailer(v2_json, is_withheld=is_withheld))
 
 
 def has_trailer(path: Path) -> bool:
