@@ -1,14 +1,17 @@
 """A password appears in no output, and on no connection without TLS if the user has asked for TLS."""
 
+import json
 import socket
 import subprocess
 import sys
 
 import pytest
 
+from etcdkit import Client
 from tests.support.certificates import Authority
 from tests.support.etcdctl import PATIENT_COMMAND, PATIENT_DIAL
-from tests.support.harness import clean_environment
+from tests.support.harness import clean_environment, free_port
+from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
@@ -101,3 +104,23 @@ def test_no_output_shows_a_password(listener, command, variables, shown):
 
     assert shown in output
     assert "s3cret" not in output
+
+
+@pytest.mark.slow(order=5)
+def test_a_member_that_advertises_http_and_https_is_asked_with_tls(tmp_path):
+    ports = [(free_port(), free_port()) for _ in range(2)]
+    urls = [f"http://127.0.0.1:{port},https://127.0.0.1:{port}" for port, _ in ports]
+    flags = [[f"--listen-client-urls={each}", f"--advertise-client-urls={each}"] for each in urls]
+    binaries = [ours_binary("etcd")] * 2
+    with start_etcd_cluster(
+        tmp_path, 2, binaries=binaries, ports=ports, own_flags=flags, tls=True, password="s3cret", steady=True
+    ) as cluster:
+        ours = [ours_binary("etcdctl"), PATIENT_DIAL, PATIENT_COMMAND]
+        listed = json.loads(cluster.ctl("endpoint", "status", "--cluster", "-w=json", ctl=ours))
+        assert sorted(each["Endpoint"] for each in listed) == sorted(each.client_url for each in cluster.members)
+
+        login = {"user": "root", "password": "s3cret", "ca": cluster.tls.authority.cert}
+        with Client(cluster.members[0].client_url, timeout=PATIENCE_SECONDS, **login) as client:
+            for member in client.cluster.members():
+                client.maintenance.move_leader(member.id)
+                wait_until(lambda member=member: client.maintenance.status().leader_id == member.id)

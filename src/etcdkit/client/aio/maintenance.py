@@ -19,6 +19,7 @@ from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import Duration
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.rpc.endpoint import choose_member_urls
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.values import Alarm, Status
 from etcdkit.pb import rpc_pb2 as rpc
@@ -166,7 +167,9 @@ class AsyncMaintenance:
         scope = AsyncScope(self._client)
         members = await AsyncCluster(scope).members()
         status = await AsyncMaintenance(scope).status()
-        urls = next((member.client_urls for member in members if member.id == status.leader_id), ())
+        advertised = next((member.client_urls for member in members if member.id == status.leader_id), ())
+        needs_tls = bool(scope.options.password) and scope.options.ssl_context is not None
+        urls = choose_member_urls(advertised, needs_tls=needs_tls)
         request = rpc.MoveLeaderRequest(targetID=member_id)
         for endpoint in leader_endpoints(urls[0] if urls else "", len(members)):
             with suppress(NotLeader):

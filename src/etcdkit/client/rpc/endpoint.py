@@ -6,6 +6,7 @@ client has a TLS configuration.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 TLS_NEVER: Final = 0
@@ -40,3 +41,13 @@ class Endpoint:
 
     def uses_tls(self, configured: bool) -> bool:
         return self.tls == TLS_ALWAYS or (self.tls == TLS_IF_CONFIGURED and configured)
+
+    @property
+    def is_exposed(self) -> bool:
+        """Whether its traffic crosses a network unencrypted, even if the client has TLS settings."""
+        return self.network == "tcp" and self.tls == TLS_NEVER
+
+
+def choose_member_urls(urls: Sequence[str], *, needs_tls: bool) -> list[str]:
+    """Return those URLs of one member that a client may use. If there is none, return all: their error says why."""
+    return [url for url in urls if not (needs_tls and Endpoint(url).is_exposed)] or list(urls)

@@ -29,11 +29,12 @@ class Health:
         if not endpoints:
             raise EtcdError(errors.NO_ENDPOINTS_TEXT, UNAVAILABLE)
         self.endpoints: list[Endpoint] = []
+        self.needs_tls = needs_tls
         self._mistake = ""
         for endpoint in endpoints:
             try:
                 Address(endpoint.address)
-                if needs_tls and endpoint.network == "tcp" and not endpoint.uses_tls(True):
+                if needs_tls and endpoint.is_exposed:
                     raise ValueError(CLEAR_PASSWORD_TEXT % endpoint.text)
             except ValueError as error:
                 self._mistake = str(error)

@@ -16,6 +16,7 @@ from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import Duration
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.rpc.endpoint import choose_member_urls
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.runtime import sync_file
@@ -167,7 +168,9 @@ class Maintenance:
         scope = Scope(self._client)
         members = Cluster(scope).members()
         status = Maintenance(scope).status()
-        urls = next((member.client_urls for member in members if member.id == status.leader_id), ())
+        advertised = next((member.client_urls for member in members if member.id == status.leader_id), ())
+        needs_tls = bool(scope.options.password) and scope.options.ssl_context is not None
+        urls = choose_member_urls(advertised, needs_tls=needs_tls)
         request = rpc.MoveLeaderRequest(targetID=member_id)
         for endpoint in leader_endpoints(urls[0] if urls else "", len(members)):
             with suppress(NotLeader):

@@ -9,6 +9,7 @@ from etcdkit.base.go.text import SPACES, GoError, join_escapes, parse_uint
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.get import is_serializable
 from etcdkit.cli.etcdctl.session import Session
+from etcdkit.client.rpc.endpoint import choose_member_urls
 from etcdkit.pb.rpc_pb2 import MemberAddResponse, MemberListResponse
 
 NO_QUORUM_WARNING: Final = """\
@@ -79,12 +80,15 @@ def chosen_endpoints(session: Session) -> list[str]:
 
 
 def fetch_member_list(session: Session) -> MemberListResponse:
-    """Return the member list for --cluster."""
+    """Return the member list for --cluster, with the client URLs that this command may use."""
     client = session.client()
     try:
-        return client.cluster.member_list()
+        listed = client.cluster.member_list()
     except EtcdError as error:
         raise Exit(ERROR, f"failed to fetch endpoints from etcd cluster member list: {error}") from None
+    for member in listed.members:
+        member.clientURLs[:] = choose_member_urls(member.clientURLs, needs_tls=client.health.needs_tls)
+    return listed
 
 
 def _check_urls(urls: list[str]) -> None:
