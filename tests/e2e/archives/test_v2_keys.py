@@ -129,7 +129,7 @@ def test_the_snapshot_itself_shows_that_its_v2_keys_are_withheld(member, tmp_pat
     fill(member)
     enable_v2_authentication(member)
     assert save(member, tmp_path / "file", "--allow-missing-v2").returncode == 0
-    with restored(tmp_path, tmp_path / "file") as new:
+    with restored(tmp_path, tmp_path / "file", "--accept-loss") as new:
         assert read_v3(new) == b"kept" and ask(new, "GET", "keys/net/config")[0] == 404
 
     with without_v2_api(member, tmp_path) as closed:
