@@ -4,11 +4,14 @@
 
 A cut link is silent: connections stay open, and what is sent arrives when the link is whole again, as after a failure
 of a real network. That needs no root rights, and works with members of any program.
+
+It uses plain sockets. An asyncio server that is closed leaks the connections that it has just accepted.
 """
 
 from __future__ import annotations
 
 import asyncio
+import socket
 import threading
 from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import Future
@@ -40,23 +43,27 @@ class Links:
         """`find_pids` returns the process ids of the members."""
         self._find_pids = find_pids
         self._cut: set[str] = set()
-        self._servers: list[asyncio.Server] = []
-        # asyncio itself keeps no task alive that waits for a stream whose other direction has ended.
+        self._listeners: list[socket.socket] = []
         self._tasks: dict[asyncio.Task[None], _Connection] = {}
         self._searching = asyncio.Lock()
         self._healed: asyncio.Event
         self._over: asyncio.Event
         started: Future[asyncio.AbstractEventLoop] = Future()
-        self._thread = threading.Thread(target=lambda: asyncio.run(self._run(started)), name="links", daemon=True)
+        self._thread = threading.Thread(target=self._run_loop, args=(started,), name="links", daemon=True)
         self._thread.start()
         self._loop = started.result()
+
+    def _run_loop(self, started: Future[asyncio.AbstractEventLoop]) -> None:
+        with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+            runner.run(self._run(started))
 
     async def _run(self, started: Future[asyncio.AbstractEventLoop]) -> None:
         self._healed, self._over = asyncio.Event(), asyncio.Event()
         started.set_result(asyncio.get_running_loop())
         await self._over.wait()
-        for server in self._servers:
-            server.close()
+        for listener in self._listeners:
+            self._loop.remove_reader(listener)
+            listener.close()
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -106,43 +113,46 @@ class Links:
                 connection.source = owners.get(connection.port, "")
 
     async def _listen(self, name: str, address: str) -> str:
-        def on_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            connection = _Connection(name, writer.get_extra_info("peername")[1])
-            task = asyncio.get_running_loop().create_task(self._serve(connection, address, reader, writer))
-            self._tasks[task] = connection
-            task.add_done_callback(self._tasks.pop)
-            task.add_done_callback(lambda _: writer.close())
+        listener = socket.create_server((HOST, 0))
+        listener.setblocking(False)
+        self._listeners.append(listener)
+        self._loop.add_reader(listener, self._accept, listener, name, address)
+        return f"{HOST}:{listener.getsockname()[1]}"
 
-        server = await asyncio.start_server(on_connection, HOST, 0)
-        self._servers.append(server)
-        return f"{HOST}:{server.sockets[0].getsockname()[1]}"
+    def _accept(self, listener: socket.socket, name: str, address: str) -> None:
+        try:
+            near, (_, port) = listener.accept()
+        except OSError:
+            return  # if the connection still waits, this is called again
+        connection = _Connection(name, port)
+        task = self._loop.create_task(self._serve(connection, near, address))
+        self._tasks[task] = connection
+        task.add_done_callback(self._tasks.pop)
+        task.add_done_callback(lambda _: near.close())
 
-    async def _serve(
-        self, connection: _Connection, address: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-    ) -> None:
+    async def _serve(self, connection: _Connection, near: socket.socket, address: str) -> None:
         """Forward one connection to the member at `address`."""
         host, _, port = address.partition(":")
         try:
             await self._wait_whole(connection)
-            far_reader, far_writer = await asyncio.open_connection(host, int(port))
-            try:
-                await asyncio.gather(
-                    self._forward(connection, reader, far_writer), self._forward(connection, far_reader, writer)
-                )
-            finally:
-                far_writer.close()
-        except (OSError, asyncio.CancelledError):
-            pass  # one end has gone, or the cluster is stopped
+            with socket.socket() as far:
+                for end in (near, far):
+                    end.setblocking(False)
+                    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                await self._loop.sock_connect(far, (host, int(port)))
+                async with asyncio.TaskGroup() as directions:
+                    directions.create_task(self._forward(connection, near, far))
+                    directions.create_task(self._forward(connection, far, near))
+        except* OSError:
+            pass  # one end has gone
 
-    async def _forward(
-        self, connection: _Connection, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-    ) -> None:
-        while data := await reader.read(READ_BYTES):
+    async def _forward(self, connection: _Connection, source: socket.socket, target: socket.socket) -> None:
+        while data := await self._loop.sock_recv(source, READ_BYTES):
             await self._wait_whole(connection)
-            writer.write(data)
-            await writer.drain()
+            await self._loop.sock_sendall(target, data)
+            await asyncio.sleep(0)  # neither call waits if it need not, and other connections must get their turn
         await self._wait_whole(connection)  # the end of a connection does not pass a cut link either
-        writer.write_eof()
+        target.shutdown(socket.SHUT_WR)
 
     async def _wait_whole(self, connection: _Connection) -> None:
         while self._cut:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import socket
 import threading
 from collections.abc import Iterator
+from contextlib import ExitStack
 
 import pytest
 
@@ -89,3 +91,15 @@ def test_links_deliver_while_the_source_of_a_new_connection_is_looked_up(links, 
                     assert a.recv(9) == b"3"
                 finally:
                     may_end.set()
+
+
+def test_close_also_closes_the_connections_that_have_just_arrived(server, recwarn):
+    for _ in range(30):
+        links = Links(dict)
+        address = links.add("b", f"127.0.0.1:{server.getsockname()[1]}")
+        with ExitStack() as stack:
+            for _ in range(3):
+                stack.enter_context(connect(address))
+            links.close()
+    gc.collect()
+    assert [str(warning.message) for warning in recwarn] == []
