@@ -23,8 +23,6 @@ INTERFACES: Final = {
     "restarts and idling": ("member",),
     "Python clients": ("client", "async"),
 }
-# The page has a budget of words.
-NAMED_ROWS_MAX: Final = 8
 LINE_WIDTH: Final = 120
 
 
@@ -58,6 +56,6 @@ def _behind(results: Sequence[Result]) -> str:
     behind = report.rows_behind(results)
     if not behind:
         return "Apart from the starts, no row of the sweep takes more CPU time than its peer."
-    named = ", ".join(f"`{one.row.name}` ({report.mean_ratio([one]):.1f})" for one in behind[:NAMED_ROWS_MAX])
-    text = f"The peer takes less CPU time in {len(behind)} of the sweep's rows. The highest ratios: {named}."
+    named = ", ".join(f"`{one.row.name}` ({report.mean_ratio([one]):.1f})" for one in behind)
+    text = f"The peer takes less CPU time in {len(behind)} of the sweep's rows, with these ratios: {named}."
     return textwrap.fill(text, LINE_WIDTH, break_on_hyphens=False)
