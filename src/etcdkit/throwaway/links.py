@@ -4,8 +4,6 @@
 
 A cut link is silent: connections stay open, and what is sent arrives when the link is whole again, as after a failure
 of a real network. That needs no root rights, and works with members of any program.
-
-It uses plain sockets. An asyncio server that is closed leaks the connections that it has just accepted.
 """
 
 from __future__ import annotations
@@ -19,6 +17,7 @@ from typing import Any, Final, TypeVar
 
 from etcdkit.base.host.system import find_port_owners
 from etcdkit.throwaway.ports import HOST
+from etcdkit.transport.acceptor import Acceptor
 
 READ_BYTES: Final = 64 * 1024
 
@@ -43,7 +42,9 @@ class Links:
         """`find_pids` returns the process ids of the members."""
         self._find_pids = find_pids
         self._cut: set[str] = set()
-        self._listeners: list[socket.socket] = []
+        # Not asyncio's servers: one that is closed leaks the connections that it has just accepted.
+        self._listeners: dict[socket.socket, Acceptor] = {}
+        # asyncio itself keeps no task alive that waits for a stream whose other direction has ended.
         self._tasks: dict[asyncio.Task[None], _Connection] = {}
         self._searching = asyncio.Lock()
         self._healed: asyncio.Event
@@ -54,15 +55,15 @@ class Links:
         self._loop = started.result()
 
     def _run_loop(self, started: Future[asyncio.AbstractEventLoop]) -> None:
-        with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+        with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:  # Windows' default has no `add_reader`
             runner.run(self._run(started))
 
     async def _run(self, started: Future[asyncio.AbstractEventLoop]) -> None:
         self._healed, self._over = asyncio.Event(), asyncio.Event()
         started.set_result(asyncio.get_running_loop())
         await self._over.wait()
-        for listener in self._listeners:
-            self._loop.remove_reader(listener)
+        for listener, acceptor in self._listeners.items():
+            acceptor.close()
             listener.close()
         for task in self._tasks:
             task.cancel()
@@ -113,46 +114,52 @@ class Links:
                 connection.source = owners.get(connection.port, "")
 
     async def _listen(self, name: str, address: str) -> str:
-        listener = socket.create_server((HOST, 0))
+        def on_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            if self._over.is_set():
+                writer.close()
+                return
+            connection = _Connection(name, writer.get_extra_info("peername")[1])
+            task = asyncio.get_running_loop().create_task(self._serve(connection, address, reader, writer))
+            self._tasks[task] = connection
+            task.add_done_callback(self._tasks.pop)
+            task.add_done_callback(lambda _: writer.close())
+
+        def make_protocol() -> asyncio.Protocol:
+            return asyncio.StreamReaderProtocol(asyncio.StreamReader(), on_connection)
+
+        listener = socket.socket(proto=socket.IPPROTO_TCP)  # only then does asyncio set TCP_NODELAY
+        listener.bind((HOST, 0))
+        listener.listen()
         listener.setblocking(False)
-        self._listeners.append(listener)
-        self._loop.add_reader(listener, self._accept, listener, name, address)
+        self._listeners[listener] = Acceptor(listener, make_protocol, loop=self._loop, log=None)
         return f"{HOST}:{listener.getsockname()[1]}"
 
-    def _accept(self, listener: socket.socket, name: str, address: str) -> None:
-        try:
-            near, (_, port) = listener.accept()
-        except OSError:
-            return  # if the connection still waits, this is called again
-        connection = _Connection(name, port)
-        task = self._loop.create_task(self._serve(connection, near, address))
-        self._tasks[task] = connection
-        task.add_done_callback(self._tasks.pop)
-        task.add_done_callback(lambda _: near.close())
-
-    async def _serve(self, connection: _Connection, near: socket.socket, address: str) -> None:
+    async def _serve(
+        self, connection: _Connection, address: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         """Forward one connection to the member at `address`."""
         host, _, port = address.partition(":")
         try:
             await self._wait_whole(connection)
-            with socket.socket() as far:
-                for end in (near, far):
-                    end.setblocking(False)
-                    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                await self._loop.sock_connect(far, (host, int(port)))
-                async with asyncio.TaskGroup() as directions:
-                    directions.create_task(self._forward(connection, near, far))
-                    directions.create_task(self._forward(connection, far, near))
-        except* OSError:
-            pass  # one end has gone
+            far_reader, far_writer = await asyncio.open_connection(host, int(port))
+            try:
+                await asyncio.gather(
+                    self._forward(connection, reader, far_writer), self._forward(connection, far_reader, writer)
+                )
+            finally:
+                far_writer.close()
+        except (OSError, asyncio.CancelledError):
+            pass  # one end has gone, or the cluster is stopped
 
-    async def _forward(self, connection: _Connection, source: socket.socket, target: socket.socket) -> None:
-        while data := await self._loop.sock_recv(source, READ_BYTES):
+    async def _forward(
+        self, connection: _Connection, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        while data := await reader.read(READ_BYTES):
             await self._wait_whole(connection)
-            await self._loop.sock_sendall(target, data)
-            await asyncio.sleep(0)  # neither call waits if it need not, and other connections must get their turn
+            writer.write(data)
+            await writer.drain()
         await self._wait_whole(connection)  # the end of a connection does not pass a cut link either
-        target.shutdown(socket.SHUT_WR)
+        writer.write_eof()
 
     async def _wait_whole(self, connection: _Connection) -> None:
         while self._cut:
