@@ -73,8 +73,8 @@ def _split_at_leaves(chunks: Iterator[list[Item]], tree: Tree) -> Iterator[list[
 def _count_in_leaf(txn: Any, db: Any, run: list[Item]) -> int:
     """Return how many of the sorted items of one leaf a lookup finds.
 
-    Whatever the keys of a branch page are, a binary search never sends a larger key to an earlier child. So if the
-    first and the last key lead to this leaf, all between them do.
+    A binary search never sends a larger key to an earlier child, even if the branch page is corrupt. So if the first
+    and the last key lead to this leaf, all keys between them do, too.
     """
     if txn.get(run[0][0], None, db) is not None and txn.get(run[-1][0], None, db) is not None:
         return len(run)
