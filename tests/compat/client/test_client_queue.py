@@ -507,6 +507,22 @@ async def test_a_schedule_outlasts_a_close_and_catches_up_with_one_job(client, o
         assert await done(queue.count()) == 0
 
 
+@pytest.mark.parametrize(
+    ("timetable", "text"),
+    [({"every": 3600}, "every 3600000000 us"), ({"cron": "0 * * * *", "timezone": "UTC"}, "0 * * * * in UTC")],
+)
+def test_the_stored_cursor_is_continued(other, timetable, text):
+    stored = {"timetable": text, "due": 0, "next": 3_600_000_000, "clock": 0, "runs": [[0, 0]], "begun": [text]}
+    other.put("q/schedules/report", json.dumps(stored | {"asked_at": None, "asked_for": "", "new": 1}))
+    queue = other.queue("q", ttl=TTL)
+
+    with queue.schedule("report", "a", **timetable), queue.take(timeout=PATIENCE_SECONDS) as job:
+        cursor = json.loads(other.get("q/schedules/report").text)
+
+    assert (job.text, job.due.minute) == ("a", 0)
+    assert (cursor["timetable"], cursor["begun"], cursor["runs"][0]) == (text, [text], [0, 0])
+
+
 @pytest.mark.parametrize("program", ["ours", "3.5.36"])
 def test_a_role_for_the_prefix_is_enough(program):
     executable = "" if program == "ours" else str(go_etcd(program) / "etcd")
