@@ -6,13 +6,16 @@ writes NAME.tar.xz beside this file, with the `etcd`, `etcdctl` and `etcdutl` in
 
     stopped.etcd, killed.etcd    a data directory after SIGTERM, and after more writes and SIGKILL
     snapshot.db                  `etcdctl snapshot save`
-    full/, incremental/          backup folders, if the release makes them
-    copied.etcd                  `etcdutl backup --with-v3`, if the release has it
-    histories/                   a backup folder with two histories, if the release has `--history`
-    3.6.etcd, 3.6.db, 3.7...     a data directory after SIGKILL and a snapshot, if the release has `--behave-as`
-    auto-join/                   two of three founders' data directories, if the release has `--auto-join`
+    full/, incremental/          backup folders
+    copied.etcd                  `etcdutl backup --with-v3`
+    restored.etcd                a restored snapshot of three members, before its first start
+    histories/                   a backup folder with two histories
+    3.6.etcd, 3.6.db, 3.7...     a data directory after SIGKILL and a snapshot, with `--behave-as`
+    auto-join/                   two of three founders' data directories
     aged.etcd                    a data directory whose tree of free pages has several levels
     expected.json                for each of these, the result of `read_state`
+
+The archives of older releases have fewer parts. `test_stored_data.py` lists them.
 """
 
 from __future__ import annotations
@@ -157,40 +160,45 @@ def write_more(member: EtcdProcess, name: str, *, raises_alarm: bool = False) ->
 def save(etcdctl: Path, member: EtcdProcess, target: Path, *flags: str) -> dict[str, object]:
     """Run `snapshot save`; return the state that a restore must give."""
     run(etcdctl, f"--endpoints={member.endpoint}", f"--user=root:{PASSWORD}", "snapshot", "save", *flags, target)
-    return read_state(member) | {"v2": []}  # as in etcd, a snapshot has no v2 keys
+    return read_state(member)
+
+
+def save_history(etcdctl: Path, member: EtcdProcess, folder: Path, names: list[str]) -> dict[str, object]:
+    """Write and save once for each name. Only the first archive is a full one, so only it has v2 keys."""
+    states = []
+    for name in names:
+        write_more(member, name)
+        states.append(save(etcdctl, member, folder, "--incremental", "--allow-missing-v2"))
+    return states[-1] | {"v2": states[0]["v2"]}
 
 
 def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
     etcd, etcdctl, etcdutl = (programs / name for name in ("etcd", "etcdctl", "etcdutl"))
-    expected, help_text = {}, run(etcd, "--help")
-    flags = [*FLAGS, OPEN_V2] if "--behave-as" in help_text else FLAGS
+    expected, flags = {}, [*FLAGS, OPEN_V2]
     with start_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=flags) as member:
         fill(member, etcdctl)
         expected["snapshot.db"] = save(etcdctl, member, out / "snapshot.db")
-        if "--incremental" in run(etcdctl, "snapshot", "save", "--help"):
-            for name in ("one", "two", "three"):
-                write_more(member, name)
-                expected["full"] = save(etcdctl, member, out / "full", "--keep=2")
-                expected["incremental"] = save(etcdctl, member, out / "incremental", "--incremental")
+        expected["incremental"] = save_history(etcdctl, member, out / "incremental", ["one", "two", "three"])
+        for name in ("first", "second", "third"):
+            write_more(member, name)
+            expected["full"] = save(etcdctl, member, out / "full", "--keep=2")
         write_more(member, "stopped", raises_alarm=True)
         expected["stopped.etcd"] = read_state(member)
     shutil.copytree(out / "killed.etcd", out / "stopped.etcd")
-    if "backup" in run(etcdutl, "--help"):
-        run(etcdutl, "backup", "--with-v3", f"--data-dir={out}/stopped.etcd", f"--backup-dir={out}/copied.etcd")
-        expected["copied.etcd"] = expected["stopped.etcd"]
+    run(etcdutl, "backup", "--with-v3", f"--data-dir={out}/stopped.etcd", f"--backup-dir={out}/copied.etcd")
+    expected["copied.etcd"] = expected["stopped.etcd"]
     # The store is not committed after the start, so the last writes are only in the log.
     flags = [*flags, "--backend-batch-interval=1h"]
     with start_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=flags, wait=False) as member:
         write_more(member, "killed", raises_alarm=True)
         expected["killed.etcd"] = read_state(member)
         member.kill()
-    if "--history" in run(etcdutl, "snapshot", "restore", "--help"):
-        expected |= {"histories:1": expected["incremental"], "histories:2": write_second_history(programs, logs, out)}
+    expected |= {"histories:1": expected["incremental"], "histories:2": write_second_history(programs, logs, out)}
     expected["aged.etcd"] = write_aged(programs, logs, out / "aged.etcd")
-    for version in ("3.6", "3.7") if "--behave-as" in help_text else ():
+    for version in ("3.6", "3.7"):
         expected |= write_as(version, programs, logs, out)
-    if "--auto-join" in help_text:
-        expected["auto-join"] = write_auto_join(programs, logs, out / "auto-join")
+    expected["auto-join"] = write_auto_join(programs, logs, out / "auto-join")
+    expected["restored.etcd"] = write_restored(programs, logs, out / "restored.etcd")
     return expected
 
 
@@ -201,16 +209,20 @@ def write_second_history(programs: Path, logs: Path, out: Path) -> dict[str, obj
     run(programs / "etcdutl", *words)
     flags = [*FLAGS, OPEN_V2]
     with start_etcd(logs, binary=programs / "etcd", name="restored", flags=flags) as member:
-        for name in ("four", "five"):
-            write_more(member, name)
-            state = save(programs / "etcdctl", member, out / "histories", "--incremental")
-    return state
+        return save_history(programs / "etcdctl", member, out / "histories", ["four", "five"])
+
+
+def write_restored(programs: Path, logs: Path, data_dir: Path) -> dict[str, object]:
+    """Restore the founders' snapshot. A first start changes the directory, so a copy of it gives the state."""
+    run(programs / "etcdutl", "snapshot", "restore", logs / "founders.db", f"--data-dir={data_dir}")
+    copy = shutil.copytree(data_dir, logs / "started.etcd")
+    with start_etcd(logs, binary=programs / "etcd", data_dir=copy, flags=[*FLAGS, OPEN_V2]) as member:
+        return read_state(member)
 
 
 def write_aged(programs: Path, logs: Path, data_dir: Path) -> dict[str, object]:
     """Free many pages at once. LMDB reuses those first, so the records of later commits collect in its free tree."""
-    flags = ["--bcrypt-cost=4", "--backend-batch-interval=1ms"]
-    flags += [OPEN_V2] * ("--behave-as" in run(programs / "etcd", "--help"))
+    flags = ["--bcrypt-cost=4", "--backend-batch-interval=1ms", OPEN_V2]
     with start_etcd(logs, binary=programs / "etcd", data_dir=data_dir, flags=flags) as member:
         fill(member, programs / "etcdctl")
         with connect(member) as client:
@@ -269,6 +281,7 @@ def write_auto_join(programs: Path, logs: Path, folder: Path) -> dict[str, objec
         fill(members[0], programs / "etcdctl")
         write_more(members[0], "joined")
         state = read_cluster_state(members[0])
+        save(programs / "etcdctl", members[0], logs / "founders.db")
     shutil.rmtree(folder / "m3.etcd")  # a lost disk: a later release must join the cluster of this one
     return state
 
