@@ -61,6 +61,12 @@ class Machine:
     def log(self):
         return (self.site.folder / f"{self.name}.log").read_text()
 
+    def restart_if_outdated(self):
+        """Act as its supervisor if newer upstream members have raised the cluster's version while it joined."""
+        has_exited = self.running and self.running.process.poll() is not None
+        if has_exited and "lower than determined cluster version" in self.log[self.log_offset :]:
+            self.start()
+
     def wait_for_log(self, text):
         """Wait until the process that runs now has logged `text`."""
         retry(lambda: text in self.log[self.log_offset :] or self.running.process.poll() is not None)
@@ -97,6 +103,8 @@ class Site:
         members = []
 
         def find():
+            for machine in self.machines:
+                machine.restart_if_outdated()
             with self.client() as client:
                 members[:] = client.cluster.member_list().members
             voters = {each.name: each.ID for each in members if each.clientURLs and not each.isLearner}

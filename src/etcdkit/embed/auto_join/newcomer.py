@@ -29,7 +29,8 @@ and acknowledged writes, and a cluster that is founded again could mix its log w
 The price: founding needs all listed members, and waits for any that fails midway.
 
 Newer upstream members may raise the cluster's version while a member is replaced. It then joins only with --behave-as
-set to `auto` or to their version.
+set to `auto` or to their version. If they raise it just after the last check, the member exits, and joins at its next
+start.
 """
 
 from __future__ import annotations
