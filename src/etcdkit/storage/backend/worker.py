@@ -57,6 +57,8 @@ class Worker:
 
     def wait(self) -> None:
         """Block until the submitted task has ended."""
+        if not self._is_busy:
+            raise InvariantError("the backend's thread has no task to wait for")
         self._done.wait()
 
     def take_result(self) -> Any:

@@ -18,6 +18,8 @@ def test_it_runs_one_task_at_a_time() -> None:
     assert not worker.is_busy
     with pytest.raises(InvariantError):
         worker.take_result()
+    with pytest.raises(InvariantError):
+        worker.wait()
     worker.close()
 
 

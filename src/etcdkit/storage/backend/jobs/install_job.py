@@ -14,8 +14,8 @@ next start builds the new one again.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextlib import ExitStack, closing, suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -141,25 +141,31 @@ class InstallJob:
         return version, content
 
     def _finish_building(self) -> None:
-        try:
+        with suppress(StorageError), self._ending_on_failure():
             self._new, self._content = self._worker.take_result()
-        except StorageError as error:
-            self._end(f"installation: {error}")
-            return
-        self._stage = _BUILT
+            self._stage = _BUILT
 
     def _finish_renaming(self) -> None:
         assert self._new is not None
+        with self._ending_on_failure():
+            try:
+                self._worker.take_result()
+            except StorageError:
+                # It is unknown which store version is current now: this poisons the backend.
+                self._new.close()
+                raise
+            self._host.replace_version(self._new)
+            self._on_replaced(self._content)
+        self._end(None)
+
+    @contextmanager
+    def _ending_on_failure(self) -> Iterator[None]:
+        """The thread's result can be taken only once, so after a failure `cancel` must not wait for it."""
         try:
-            self._worker.take_result()
-        except StorageError as error:
-            # It is unknown which store version is current now: this poisons the backend.
-            self._new.close()
+            yield
+        except BaseException as error:
             self._end(f"installation: {error}")
             raise
-        self._host.replace_version(self._new)
-        self._on_replaced(self._content)
-        self._end(None)
 
     def _check(self) -> None:
         if self._error is not None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -148,3 +149,35 @@ def test_a_write_after_a_cancelled_switch_goes_into_the_new_file(backend, snapsh
     reopened = Backend.open(tmp_path / "ours")
     assert (reopened.get(AUTH, b"key"), reopened.consistent_index) == (b"after", 71)
     reopened.close()
+
+
+@pytest.mark.parametrize("error", [StorageError("this member is too old"), MemoryError("no memory")])
+def test_the_store_closes_after_the_caller_has_refused_the_new_content(backend, snapshot, tmp_path, error):
+    def refuse(content):
+        raise error
+
+    job = built(backend, snapshot, refuse)
+    job.switch()
+    with pytest.raises(type(error), match=str(error)):
+        poll_until(backend, job.poll)
+
+    with pytest.raises(JobError, match=str(error)):
+        job.poll()
+    backend.close()
+    with closing(Backend.open(tmp_path / "ours")) as reopened:
+        assert (reopened.get(AUTH, b"key"), reopened.consistent_index) == (b"new", 70)
+
+
+def test_the_store_closes_after_an_unexpected_error_of_the_thread(backend, snapshot, tmp_path):
+    def read(reader):
+        raise MemoryError("no memory")
+
+    job = backend.start_install(snapshot, build_version, read, ignore)
+    with pytest.raises(MemoryError):
+        poll_until(backend, job.is_built)
+
+    with pytest.raises(JobError, match="no memory"):
+        job.is_built()
+    backend.close()
+    with closing(Backend.open(tmp_path / "ours")) as reopened:
+        assert (reopened.get(AUTH, b"key"), reopened.consistent_index) == (b"old", 3)
