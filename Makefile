@@ -19,7 +19,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-newest test-windows test-all browser scenarios sim models crash soak sizes slow-store large-cluster neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench sweep v2-compare proxy-compare newer round-trip robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-windows test-all browser scenarios sim models crash soak sizes slow-store large-cluster neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench sweep v2-compare proxy-compare newer round-trip robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
 
 LIST_TARGETS = awk -F ' *\#\# ' '/^\#\#\# / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* \#\# / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }'
 
@@ -82,9 +82,6 @@ test-programs: dev    ## set up what test-rest needs: upstream etcd 3.5, 3.6 and
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows
 	.venv/bin/python tools/environment.py lowest
 	build/env-lowest/bin/python $(PYTEST) $(LIBRARY_TESTS) $(ARGS)
-
-test-newest:          ## `make test`, or TARGET, on conda-forge's newest supported Python, or on PYTHON_VERSION
-	@tools/newest.sh make $(or $(TARGET),test)
 
 test-windows: dev     ## the client and etcdctl on a Windows Python under wine; needs micromamba
 	@tools/test_windows.sh
@@ -215,7 +212,7 @@ docs:                 ## the documentation site, into build/site
 screenshots: dev      ## renew the screenshots in docs/dashboard: 2 minutes
 	.venv/bin/python -m tests.e2e.dashboard.screenshots
 
-wheels:               ## the sources, a portable wheel, and a compiled one for each installed Python, into dist: minutes for each
+wheels:               ## the sources, a portable wheel, and a compiled one, into dist: a few minutes
 	@tools/build_wheels.sh
 
 wheel-test: dev       ## install the wheels in dist into an empty environment, and run them

@@ -24,8 +24,8 @@ FOLDER: Final = (Path(__file__).resolve().parent.parent / ".clients").resolve()
 INSTALL_SECONDS: Final = 540.0
 CLIENT_REQUIREMENTS: Final = {
     "aetcd": ("aetcd==1.0.0", "grpcio==1.86.1"),
-    "etcd-client-py": ("etcd-client-py==0.5.1",),
-    "etcd3gw": ("etcd3gw==2.7.0",),
+    "etcd-client-py": ("etcd-client-py==0.6.1",),
+    "etcd3gw": ("etcd3gw==2.8.0",),
     # The newest of each that it still works with.
     "etcd3": ("etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.86.1"),
 }

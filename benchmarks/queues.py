@@ -19,7 +19,7 @@ from benchmarks.scenario import Row, Sample, Workbench
 from etcdkit.throwaway.ports import free_port
 
 PROGRAM: Final = Path(__file__).parent / "clients" / "queue_jobs.py"
-REQUIREMENTS: Final = ("procrastinate==3.12.0", "psycopg[binary]==3.3.9")
+REQUIREMENTS: Final = ("procrastinate==3.12.0", "psycopg[binary]==3.3.11")
 # Multiples of 8.
 JOBS: Final = 2_000
 QUICK_JOBS: Final = 40

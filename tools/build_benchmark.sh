@@ -8,7 +8,7 @@ command -v go >/dev/null || { echo "Go is missing: https://go.dev/dl" >&2; exit 
 echo "building etcd's benchmark tool into .reference/benchmark"
 mkdir -p "$folder/source"
 cd "$folder/source"
-printf 'module load\n\ngo 1.24\n' >go.mod
+printf 'module load\n\ngo 1.27\n' >go.mod
 export GOFLAGS=-mod=mod CGO_ENABLED=0
 go get go.etcd.io/etcd/v3@v3.7.3
 go build -gcflags=all=-dwarf=false -ldflags=-w -o "$folder/benchmark" go.etcd.io/etcd/v3/tools/benchmark

@@ -10,7 +10,7 @@ command -v go >/dev/null || { echo "Go is missing: https://go.dev/dl" >&2; exit 
 echo "building etcd $version into .reference/$version"
 mkdir -p "$folder/source"
 cd "$folder/source"
-printf 'module judge\n\ngo 1.24\n' >go.mod
+printf 'module judge\n\ngo 1.27\n' >go.mod
 export GOFLAGS=-mod=mod CGO_ENABLED=0
 # The compiler takes more memory, and less time.
 export GOGC=${GOGC:-400}

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Fills dist/: the sources, a wheel for each version of Python that is at hand, and a py3-none-any wheel, which runs on
-# h2, for all other systems. `make wheels` calls it.
+# Fills dist/: the sources, a compiled wheel, and a py3-none-any wheel, which runs on h2, for all other systems.
+# `make wheels` calls it.
 #
-#   tools/build_wheels.sh                             python3.11 to python3.15, as far as they are on the PATH
-#   PYTHONS="/opt/3.12/bin/python3 python3.13" ...    these interpreters instead
+#   tools/build_wheels.sh                             for python3
+#   PYTHONS="/opt/python/bin/python3 python3.15" ...  for each of these interpreters instead
 #   DIST=/tmp/wheels ...                              that folder instead
 #   ETCDKIT_PURE=1 ...                                nothing is compiled by mypyc: quicker to build, slower to run
 #
@@ -13,18 +13,11 @@ set -eu
 cd "$(dirname "$0")/.."
 
 dist=${DIST:-dist}
-pythons=${PYTHONS:-}
-if [ -z "$pythons" ]; then
-  for name in python3.11 python3.12 python3.13 python3.14 python3.15; do
-    # Asked to run, since pyenv has a script of that name for versions that are not chosen.
-    "$name" -c 'import venv, ensurepip' 2>/dev/null && pythons="$pythons $name"
-  done
-fi
-[ -n "$pythons" ] || { echo "no Python from 3.11 on is on the PATH: name some in PYTHONS" >&2; exit 1; }
+pythons=${PYTHONS:-python3}
 
 tools=build/wheel-tools
 set -- $pythons
-[ -x $tools/bin/auditwheel ] || { "$1" -m venv $tools && $tools/bin/pip install -q build auditwheel patchelf 'setuptools>=77'; }
+[ -x $tools/bin/auditwheel ] || { "$1" -m venv $tools && $tools/bin/pip install -q build auditwheel patchelf 'setuptools>=84'; }
 export PATH="$PWD/$tools/bin:$PATH"
 
 raw=$(mktemp -d)

@@ -5,7 +5,7 @@
 #   tools/clients.sh proxies  for `make client-campaign`: HAProxy and nginx
 #   tools/clients.sh helm     for `make deploy-test`: Helm, with micromamba from conda-forge
 #   tools/clients.sh spin     for `make models`: the model checker Spin
-#   tools/clients.sh          the first three, Prometheus, vip-manager, uWSGI; as root PostgreSQL and Chromium; with Go, its
+#   tools/clients.sh          the first three, Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its
 #                             etcd 3.5, 3.6 and 3.7, its benchmark tool, and the scenarios of its raft library
 #   tools/clients.sh faults   for `make program-faults`: with Go, its etcd 3.5 and 3.7; as root PostgreSQL, a JDK and Maven
 #
@@ -25,9 +25,6 @@ has() {
     prometheus) command -v prometheus && command -v promtool || [ -x $folder/usr/bin/promtool ] ;;
     vipmanager) command -v vip-manager || [ -x $folder/usr/bin/vip-manager ] ;;
     haproxy | nginx) PATH=$PATH:$folder/usr/sbin LD_LIBRARY_PATH=$(echo $folder/usr/lib/*-linux-*) "$1" -v ;;
-    uwsgi)
-      ls $folder/usr/lib/uwsgi/plugins/python3*_plugin.so &&
-        LD_LIBRARY_PATH=$(echo $folder/usr/lib/*-linux-*) $folder/usr/bin/uwsgi-core --version ;;
     postgresql) ls /usr/lib/postgresql/*/bin/initdb ;;
     helm) command -v helm || .clients/helm/bin/helm version ;;
     java) command -v javac && command -v mvn ;;
@@ -49,9 +46,6 @@ get() {
     vipmanager) unpack vip-manager ;;
     # With the libraries that this machine lacks.
     haproxy | nginx) update && unpack "$1" $(apt-get install -s --no-install-recommends "$1" | awk '/^Inst lib/ { print $2 }') ;;
-    uwsgi)
-      update && unpack uwsgi-core uwsgi-plugin-python3 \
-        $(apt-get install -s --no-install-recommends uwsgi-plugin-python3 | awk '/^Inst lib/ { print $2 }') ;;
     postgresql)
       install postgresql-common || return
       sed -i 's/^#\?create_main_cluster.*/create_main_cluster = false/' /etc/postgresql-common/createcluster.conf
@@ -113,6 +107,6 @@ elif [ "${1:-}" = faults ]; then
 else
   # Go compiles while apt waits for the network and the disk.
   provide etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 benchmark raft-scenarios &
-  provide etcd34 prometheus vipmanager haproxy nginx uwsgi postgresql chromium nss node helm
+  provide etcd34 prometheus vipmanager haproxy nginx postgresql chromium nss node helm
   wait
 fi

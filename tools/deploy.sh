@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Sets up one input of `make deploy-test` in build/deploy, unless it is there, and prints its folder. The tests call it.
 #
-#   tools/deploy.sh base       a minimal Debian 12 with Python 3.11; also installs QEMU and container engines here
+#   tools/deploy.sh base       a minimal Debian 12 with conda-forge's Python; also installs QEMU and container engines here
 #   tools/deploy.sh guest      the same with systemd, a kernel, and Debian's etcd package as a file
 #   tools/deploy.sh python     in place of the image's base: its release of Debian, with its Python from conda-forge
 #   tools/deploy.sh node       Kubernetes and CoreDNS from conda-forge
@@ -46,11 +46,21 @@ bootstrap() {
   printf '[global]\ncert = /etc/pip-ca.crt\n' >"$folder/etc/pip.conf"
 }
 
-make_base() {
-  bootstrap bookworm
-  inside 'apt-get install -y -qq --no-install-recommends python3-venv python3-dev python-is-python3
-    apt-get clean'
+from_conda_forge() {
+  command -v micromamba >/dev/null || fail "micromamba, to install from conda-forge"
+  micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$@"
 }
+
+# with_python DEBIAN PYTHON
+with_python() {
+  bootstrap "$1"
+  inside 'apt-get clean'
+  # Not in /usr/local itself, where its libraries would hide those of Debian.
+  from_conda_forge "$folder/opt/python" --always-copy --relocate-prefix /opt/python "python=$2"
+  ln -s /opt/python/bin/python{,3,"$2"} "$folder/usr/local/bin/"
+}
+
+make_base() { with_python bookworm 3.15; }
 
 make_guest() {
   base=$(tools/deploy.sh base)
@@ -65,18 +75,9 @@ make_guest() {
     rm linux-image-*.deb'
 }
 
-from_conda_forge() {
-  command -v micromamba >/dev/null || fail "micromamba, to install from conda-forge"
-  micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$@"
-}
-
 make_python() {
   tag=$(sed -n 's/^FROM .*python:\([^ ]*\)$/\1/p' contrib/Containerfile)
-  bootstrap "${tag##*-}"
-  inside 'apt-get clean'
-  # Not in /usr/local itself, where its libraries would hide those of Debian.
-  from_conda_forge "$folder/opt/python" --always-copy --relocate-prefix /opt/python "python=${tag%%-*}"
-  ln -s /opt/python/bin/python /opt/python/bin/python3 "$folder/usr/local/bin/"
+  with_python "${tag##*-}" "${tag%%-*}"
 }
 
 make_node() { from_conda_forge "$folder" --no-deps kubernetes-{server,node,client}=1.34 coredns; }

@@ -35,8 +35,8 @@ def lowest_versions() -> list[str]:
     return pins
 
 
-def create(folder: Path, python: str, requirements: Sequence[str]) -> None:
-    subprocess.run([python, "-m", "venv", "--clear", folder], check=True)
+def create(folder: Path, requirements: Sequence[str]) -> None:
+    subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
     pip = [f"{folder}/bin/python", "-m", "pip", "install", "-q", "--disable-pip-version-check"]
     environment = {
         **os.environ,
@@ -51,7 +51,7 @@ def create(folder: Path, python: str, requirements: Sequence[str]) -> None:
 
 def create_overlay(folder: Path, requirements: Sequence[str], at_start: str = "") -> None:
     """Create an environment with `requirements` of its own. All else comes from this one, so nothing is built."""
-    create(folder, sys.executable, requirements)
+    create(folder, requirements)
     [packages] = folder.glob("lib/*/site-packages")
     (packages / "overlay.pth").write_text(
         f"import site; site.addsitedir({sysconfig.get_path('purelib')!r})\n{at_start}\n"
@@ -75,7 +75,7 @@ def create_release(folder: Path, commit: str) -> None:
             return
         with tempfile.TemporaryDirectory() as source:
             subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-            create(folder, os.environ.get("ETCDKIT_RELEASE_PYTHON", sys.executable), [f"{source}[server]"])
+            create(folder, [f"{source}[server]"])
         installed.touch()
     print(folder / "bin")
 
@@ -89,7 +89,7 @@ def main(words: list[str]) -> int:
         case ["coverage"]:
             shutil.rmtree(build / "coverage", ignore_errors=True)
             (build / "coverage").mkdir(parents=True)
-            create_overlay(build / "env-coverage", ["coverage>=7.10"], START_COVERAGE)
+            create_overlay(build / "env-coverage", ["coverage>=7.19"], START_COVERAGE)
         case ["release", commit]:
             create_release(build / f"env-release-{commit}", commit)
         case _:

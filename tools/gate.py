@@ -21,8 +21,6 @@ STEPS: Final = {
     "test": "test",
     "test-rest": "test-rest ARGS=--full",
     "test-lowest": "test-lowest",
-    "newest": "test-newest",
-    "newest-rest": "test-newest TARGET=test-rest ARGS=--full",
     "soak": "soak MINUTES=20",
     "soak-upgrade": "soak MINUTES=20 FORM=upgrade",
     "soak-upstream": "soak MINUTES=20 FORM=upstream",

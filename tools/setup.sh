@@ -158,15 +158,13 @@ if ! command -v "$python" >/dev/null && [ -n "${PYTHON:-}" ]; then
   echo "PYTHON=$PYTHON: there is no such program" >&2
   exit 1
 fi
+is_recent() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; }
 if [ ! -x .venv/bin/python ]; then
-  if ! "$python" -c 'import ensurepip' 2>/dev/null && may_install; then
-    install_packages python3 python3-venv || true
-  fi
-  if ! "$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; then
-    echo "etcdkit needs Python 3.11 or newer; on Debian: sudo apt-get install python3" >&2
-    exit 1
-  fi
+  is_recent "$python" || { echo "etcdkit needs Python 3.15 or newer: name it, as in PYTHON=python3.15" >&2; exit 1; }
   "$python" -m venv --without-pip .venv
+elif ! is_recent .venv/bin/python; then
+  echo "etcdkit needs Python 3.15 or newer: remove .venv, which has an older one" >&2
+  exit 1
 fi
 
 compiler=${CC:-$(.venv/bin/python -c 'import sysconfig; print(sysconfig.get_config_var("CC") or "cc")')}

@@ -19,11 +19,9 @@ jobs:
     timeout-minutes: 90
     container:
       # Only as root on Debian 12 do the targets get etcd 3.4, PostgreSQL and Chromium.
-      image: python:3.11-bookworm
+      image: python:3.15-bookworm
       # Tests create namespaces, and wait for orphaned processes to disappear.
       options: --privileged --init
-    env:
-      PYTHON: python3.11
     steps:
       - uses: actions/checkout@v6
         with:
@@ -32,11 +30,11 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

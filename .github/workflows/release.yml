@@ -16,6 +16,9 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - name: The tag is the version of the package
         run: |
           release=$(PYTHONPATH=src python3 -c 'import etcdkit; print(etcdkit.__version__)')
@@ -26,15 +29,12 @@ jobs:
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     container:
       # The wheels get the libnghttp2 that CI tests with. Their test needs namespaces.
-      image: python:${{ matrix.python }}-bookworm
+      image: python:3.15-bookworm
       options: --privileged --init
-    env:
-      PYTHONS: python${{ matrix.python }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -45,11 +45,11 @@ jobs:
       - run: ETCDKIT_PURE=1 make dev
       - run: make wheels wheel-test
       - name: Keep the sources and the portable wheel of one job
-        if: matrix.runner != 'ubuntu-24.04' || matrix.python != '3.11'
+        if: matrix.runner != 'ubuntu-24.04'
         run: rm dist/*.tar.gz dist/*-none-any.whl
       - uses: actions/upload-artifact@v6
         with:
-          name: wheel-${{ matrix.python }}-${{ matrix.runner }}
+          name: wheel-${{ matrix.runner }}
           path: dist
           if-no-files-found: error
 

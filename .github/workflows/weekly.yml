@@ -21,10 +21,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:  # as in ci.yml
-      image: python:3.11-bookworm
+      image: python:3.15-bookworm
       options: --privileged --init
-    env:
-      PYTHON: python3.11
     steps:
       - uses: actions/checkout@v6
         with:
@@ -39,7 +37,7 @@ jobs:
       - if: matrix.target == 'soak' || endsWith(matrix.target, 'campaign') || matrix.target == 'deploy-test'
         uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - name: Let git read the checkout, which another user owns
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"

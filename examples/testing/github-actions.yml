@@ -6,6 +6,8 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: astral-sh/setup-uv@v7
+        with:
+          python-version: "3.15"
       - run: uv tool install --compile-bytecode "etcdkit[server] @ git+https://example.org/etcdkit.git"
       - run: uv tool dir --bin >> "$GITHUB_PATH"
       - run: uv run pytest

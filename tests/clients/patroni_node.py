@@ -47,7 +47,7 @@ class Programs:
 
 def install_patroni(version: str) -> Programs:
     postgresql = need("postgresql", find_postgresql)
-    patroni = python_environment(f"patroni-{version}", f"patroni[etcd3]=={version}", "psycopg[binary]==3.3.9")
+    patroni = python_environment(f"patroni-{version}", f"patroni[etcd3]=={version}", "psycopg[binary]==3.3.11")
     prefix = as_a_user(str(patroni / "bin/patroni"))
     if prefix is None:
         pytest.skip("PostgreSQL refuses to run as root, and nothing here makes an ordinary user of root")

@@ -43,7 +43,7 @@ def install(installer, folder, source, project, *others):
         command = [sys.executable, "-m", "pip", "--python", python, "install"]
     else:
         command = [uv_folder() / "uv", "pip", "install", "--python", python]
-    command += ["--verbose", f"{project} @ git+file://localhost{source}", *others]
+    command += ["--verbose", f"{project} @ git+file://{source}", *others]
     # With one cache, uv builds the wheel only once.
     variables = {"CC": "false", "UV_CACHE_DIR": str(source.parent / "uv-cache")}
 
@@ -62,7 +62,7 @@ def test_a_member_serves_the_readme_and_the_sample_project(installer, source, tm
         variables = {"ETCDCTL_ENDPOINTS": member.endpoint, **PATIENT}
         assert run([programs / "etcdctl", "put", "greeting", "hello"], tmp_path, variables) == "OK\n"
     (warning,) = [line for line in member.log_path.read_text().splitlines() if "HTTP/2 runs in pure Python" in line]
-    assert f"etcdkit[server] @ git+file://localhost{source}@" in warning
+    assert f"etcdkit[server] @ git+file://{source}@" in warning
 
     shutil.copytree(REPOSITORY / "examples/testing", tmp_path / "project", ignore=shutil.ignore_patterns("__pycache__"))
     assert run([programs / "pytest", "-q", "project"], tmp_path, {}).splitlines()[-1].startswith("10 passed")

@@ -24,7 +24,7 @@ PROJECT = """
 [project]
 name = "shop"
 version = "1"
-requires-python = ">=3.11"
+requires-python = ">=3.15"
 dependencies = ["uvicorn==0.40.0"]
 """
 

@@ -20,7 +20,6 @@ import pytest
 
 from benchmarks.environments import python_environment
 from etcdkit.testing import factories
-from tests.support.machine import find_program, need
 from tests.support.manual.page_blocks import read_blocks
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import REPOSITORY
@@ -28,7 +27,7 @@ from tests.support.reference import REPOSITORY
 pytestmark = pytest.mark.slow(order=4)
 
 EXAMPLE = REPOSITORY / "examples/web"
-REQUIREMENTS = ("celery==5.7.0", "fastapi==0.170.9", "flask==3.1.3", "gunicorn==27.0.1", "httpx==0.28.1")
+REQUIREMENTS = ("celery==5.7.0", "fastapi==0.171.0", "flask==3.1.3", "gunicorn==27.0.1", "httpx==0.29.0")
 tls_server = factories.etcd_server(tls=True, scope="module")
 member = factories.etcd_env("tls_server")
 # A program that is imported just before a fork. Its thread stands for one in the middle of a TLS handshake.
@@ -184,14 +183,10 @@ def test_flask_under_gunicorn(application, member, client, listener, worker, pre
     application.wait(lambda: order_together() == {"CHF"})
 
 
+@pytest.mark.needs("cc")
 @pytest.mark.parametrize("option", ["--lazy-apps", "--py-call-uwsgi-fork-hooks"])
 def test_flask_under_uwsgi(application, member, client, listener, monkeypatch, option):
-    program = need("uwsgi", partial(find_program, "uwsgi-core"))
-    libraries = program.parents[1] / "lib"
-    plugin = libraries / f"uwsgi/plugins/python{sysconfig.get_config_var('py_version_nodot')}_plugin.so"
-    if not plugin.exists():
-        pytest.skip("Debian's uWSGI is for another version of Python")
-    monkeypatch.setenv("LD_LIBRARY_PATH", os.pathsep.join(map(str, libraries.glob("*-linux-*"))))
+    program = python_environment("uwsgi", "uwsgi==2.0.31") / "bin/uwsgi"
     ours = [str(REPOSITORY / "src"), sysconfig.get_path("platlib")]
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join([os.environ["PYTHONPATH"], *ours]))
     (options,) = re.findall(
@@ -207,7 +202,7 @@ def test_flask_under_uwsgi(application, member, client, listener, monkeypatch, o
         workers = set(application.logged(r"spawned uWSGI worker \d \(pid: (\d+)"))
         return len(workers) == 2 and workers <= set(application.logged(r"\[(\d+)\] known"))
 
-    command = f"--plugin {plugin} --http-socket fd://{listener.fileno()} --need-app {options} {option}"
+    command = f"--http-socket fd://{listener.fileno()} --need-app {options} {option}"
     application.start(command, listener, program=[program])
     application.wait(all_workers_are_known)
     assert not application.logged("Exception ignored|forked in a handshake")

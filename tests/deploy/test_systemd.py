@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shutil
+import sys
 from pathlib import Path
 
 import pytest
@@ -80,11 +81,12 @@ def disks(tmp_path_factory):
     shutil.copytree(REPOSITORY / "contrib/systemd", tree / "srv", dirs_exist_ok=True)
     shutil.copy(RELEASED_UNIT, tree / "srv")
     run("cp", "--parents", *LIMIT_FILES, tree / "srv", cwd=REPOSITORY)
-    wheel = {"DIST": str(tree / "srv"), "PYTHONS": "python3.11"}
+    wheel = {"DIST": str(tree / "srv"), "PYTHONS": sys.executable}
     run(REPOSITORY / "tools/build_wheels.sh", env=os.environ | QUICK_BUILD | wheel)
     next(tree.glob("srv/*-none-any.whl")).unlink()
     # Before the boot, because pip needs the network.
-    run("unshare", f"--root={tree}", "--wd=/srv", "sh", "-ec", INSTALL_WHEEL + LINK, env={"PATH": "/usr/bin:/bin"})
+    variables = {"PATH": "/usr/local/bin:/usr/bin:/bin"}
+    run("unshare", f"--root={tree}", "--wd=/srv", "sh", "-ec", INSTALL_WHEEL + LINK, env=variables)
     (tree / "etc/etcd").mkdir()
     (tree / "etc/etcd/backup.conf").write_text("ETCDCTL_DIAL_TIMEOUT=20s\nETCDCTL_COMMAND_TIMEOUT=20s\n")
     make_disks(tree, folder)

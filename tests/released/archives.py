@@ -31,8 +31,7 @@ class Archives:
         folder = self._folder / name
         if not folder.exists():
             with SparseTarFile.open(Path(__file__).with_name(f"{name}.tar.xz")) as archive:
-                archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Python before 3.11.4 has none
-                archive.extractall(folder)
+                archive.extractall(folder, filter="tar")
         return folder
 
     def copy(self, name, target, part="."):

@@ -61,7 +61,7 @@ class Authority:
     ) -> None:
         """With `parent` it is an intermediate CA, which the certificates that it issues have in their files.
 
-        `is_bare` leaves out the key ids and usages. Go does not need them, but Python's default context does from 3.13.
+        `is_bare` leaves out the key ids and usages. Go does not need them, but Python's default context does.
         """
         self._folder = folder
         self.serial = next(_serials)
@@ -161,7 +161,7 @@ class Tls:
     def context(self) -> ssl.SSLContext:
         """Return a new context for a client: one that gRPC has used offers HTTP/2."""
         context = ssl.create_default_context(cafile=self.authority.cert if self.authority else None)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13
+        context.verify_flags |= ssl.VERIFY_X509_STRICT  # as in Python's default context
         if self.authority is None:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE

@@ -15,7 +15,7 @@ QUICK_INSTALL: Final = {"PIP_COMPILE": "0", "CFLAGS": "-O0"}
 
 def uv_folder() -> Path:
     """Return the folder with the installer `uv`."""
-    return python_environment("uv", "uv==0.13.8") / "bin"
+    return python_environment("uv", "uv==0.14.1") / "bin"
 
 
 def node_environment(name: str, npm: str, *requirements: str) -> Path:
@@ -40,9 +40,9 @@ def java_environment(name: str, project: Path, source: Path) -> str:
             shutil.rmtree(folder, ignore_errors=True)
             folder.mkdir(parents=True)
             shutil.copy(project, folder / "pom.xml")
-            goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
+            goal = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
             run_installer(
                 ["mvn", "--batch-mode", "--quiet", "--file", str(folder), goal, f"-DoutputDirectory={folder}"]
             )
-            run_installer(["javac", "-cp", f"{folder}/*", "-d", str(folder), str(source)])
+            run_installer(["javac", "--release=25", "-cp", f"{folder}/*", "-d", str(folder), str(source)])
     return f"{folder}:{folder}/*"

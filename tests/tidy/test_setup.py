@@ -21,6 +21,7 @@ pytestmark = pytest.mark.slow
 # In place of each Python: records installations and builds, and does to the files what the real steps do.
 RECORDER = """
 case "$*" in
+  *version_info*) [ ! -f old-python ] ;;
   *"import pip") [ ! -f no-pip ] ;;
   "-m ensurepip"*) [ ! -f no-ensurepip ] && rm no-pip && echo pip >>steps ;;
   *"install pip") exit 1 ;;
@@ -220,6 +221,17 @@ def test_a_mistyped_python_is_named(run_script):
     done = run_script("run", PYTHON="pyhton3")
 
     assert (done.returncode, done.stderr) == (1, "PYTHON=pyhton3: there is no such program\n")
+
+
+def test_an_old_python_is_refused_before_anything_is_installed(run_script, tmp_path):
+    (tmp_path / "old-python").touch()
+    in_environment = run_script("run")
+    (tmp_path / ".venv/bin/python").rename(tmp_path / ".venv/bin/older")
+    on_path = run_script("run", PYTHON="older")
+
+    assert in_environment.returncode == 1 and "Python 3.15 or newer: remove .venv" in in_environment.stderr
+    assert on_path.returncode == 1 and "Python 3.15 or newer: name it" in on_path.stderr
+    assert not (tmp_path / "steps").read_text()
 
 
 @pytest.mark.needs("cc")

@@ -99,7 +99,7 @@ class Trial:
 
 
 def _restore_asyncio(loop: asyncio.AbstractEventLoop | None, task: asyncio.Task[object] | None) -> None:
-    """In a child, asyncio forgets the loop, and newer Pythons also the task. Their errors would count as found."""
+    """In a child, asyncio forgets the loop and the task. Their errors would count as found."""
     asyncio._set_running_loop(loop)
     if loop and task and asyncio.current_task(loop) is None:
         asyncio._enter_task(loop, task)

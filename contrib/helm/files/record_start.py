@@ -27,7 +27,7 @@ def check_ready(port: int) -> None:
 
 
 def record(name: str) -> None:
-    # Not the default context: from Python 3.13 on, it rejects the CA of some older clusters.
+    # Not the default context: it rejects the CA of some older clusters.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.load_verify_locations(ACCOUNT / "ca.crt")
     host, port = os.environ["KUBERNETES_SERVICE_HOST"], int(os.environ["KUBERNETES_SERVICE_PORT"])

@@ -3,7 +3,7 @@
 . "$(dirname "$0")/steps.sh"
 
 [ $# = 1 ] && [[ $1 != -* ]] || fail "usage: $0 NAMESPACE"
-# The default TLS settings of Python 3.13 and later refuse a CA without keyUsage.
+# Python's default TLS settings refuse a CA without keyUsage.
 [ -e ca.crt ] || openssl req -x509 -noenc -days 3650 -subj /CN=etcd-ca -keyout ca.key -out ca.crt \
   -addext keyUsage=critical,keyCertSign,cRLSign
 openssl req -x509 -noenc -days 365 -subj /CN=etcd-member -CA ca.crt -CAkey ca.key -keyout tls.key -out tls.crt \

@@ -19,7 +19,6 @@ if TYPE_CHECKING:
 # The end of a long log says most, and the test's own failure must stay in sight.
 LINES_MAX: Final = 40
 
-# Not in pytest's stash, which pytest 6 lacks.
 _RUNNING: Final[WeakKeyDictionary[pytest.Config, list[Served[Any]]]] = WeakKeyDictionary()
 # The sizes of the logs before each test.
 _BEGAN_AT: Final[WeakKeyDictionary[pytest.Item, dict[EtcdMember, int]]] = WeakKeyDictionary()

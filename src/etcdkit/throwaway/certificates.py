@@ -50,7 +50,7 @@ def _make() -> tuple[bytes, bytes, bytes]:
         decipher_only=False,
     )
     made = []
-    # From Python 3.13, `ssl.create_default_context` requires the key ids, and both extensions of the authority.
+    # `ssl.create_default_context` requires the key ids, and both extensions of the authority.
     for subject, public in ((ca_name, ca_key.public_key()), (name, key.public_key())):
         builder = (
             x509.CertificateBuilder()

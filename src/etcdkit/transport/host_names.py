@@ -108,7 +108,7 @@ def look_up(job: partial[ResultT]) -> asyncio.Future[ResultT]:
         if not future.cancelled():
             (future.set_exception if isinstance(outcome, Exception) else future.set_result)(outcome)
 
-    # Not `asyncio.wrap_future`: in newer Pythons it takes gevent's threads for the loop's own, and does not wake it.
+    # Not `asyncio.wrap_future`: it takes gevent's threads for the loop's own, and does not wake it.
     def report(outcome: Any) -> None:
         with suppress(RuntimeError):  # the loop is closed
             loop.call_soon_threadsafe(settle, outcome)

@@ -103,7 +103,7 @@ class HttpBridge:
                 )
             await run_charged(self._app, scope, exchange.receive, exchange.send)
         except asyncio.CancelledError:
-            # A cancelled task keeps its traceback until it is awaited, and this one never is. In newer Pythons, the
+            # A cancelled task keeps its traceback until it is awaited, and this one never is. The
             # frame of `asyncio.wait` in that traceback refers to the task, which makes a reference cycle.
             pass
         except Exception as error:

@@ -43,8 +43,7 @@ def server(tmp_path):
 @pytest.fixture
 def released(tmp_path):
     with tarfile.open(RELEASED) as folders:
-        folders.extraction_filter = getattr(tarfile, "tar_filter", None)
-        folders.extractall(tmp_path)
+        folders.extractall(tmp_path, filter="tar")
     return tmp_path
 
 

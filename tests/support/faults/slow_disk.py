@@ -23,7 +23,7 @@ def slow_disk(folder: Path, sync_ms: int = SYNC_MS) -> dict[str, str]:
     library = folder / "slow_disk.so"
     if not library.exists():
         need_compiler()
-        subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", str(library), str(SOURCE)], check=True)
+        subprocess.run(["cc", "-std=gnu23", "-shared", "-fPIC", "-O1", "-o", str(library), str(SOURCE)], check=True)
     return {"LD_PRELOAD": str(library), "SLOW_DISK_MS": str(sync_ms)}
 
 

@@ -176,5 +176,5 @@ def test_etcdctl_works_with_protobuf_alone(run: Run, member: EtcdProcess, tmp_pa
 def test_an_embedded_member_says_what_to_install(run: Run) -> None:
     last_line = run("from etcdkit import Etcd").stderr.splitlines()[-1]
 
-    message = last_line.partition(". Site initialization is disabled")[0]  # Python 3.15 adds this hint under -S
+    message = last_line.partition(". Site initialization is disabled")[0]  # Python adds this hint under -S
     assert re.fullmatch(r"ModuleNotFoundError: etcdkit.Etcd needs the libraries of a server: run.*\[server\]'", message)

@@ -45,7 +45,7 @@ def test_tls_and_a_password_protect_a_server() -> None:
             stranger.get("a")
         assert "--max-txn-ops=1" in server.member.log
         context = ssl.create_default_context(cafile=server.ca)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13
+        context.verify_flags |= ssl.VERIFY_X509_STRICT  # as in Python's default context
         url = f"https://{server.member.endpoint}/version"
         with urllib.request.urlopen(url, context=context, timeout=PATIENCE_SECONDS) as response:
             assert b"etcdserver" in response.read()

@@ -52,7 +52,6 @@ def _source_arguments(origin: dict[str, Any]) -> list[str]:
         project = f"{unquote(urlsplit(url).path)}[server]"
         return ["--editable", project] if origin["dir_info"].get("editable") else [project]
     if vcs := origin.get("vcs_info"):
-        url = url.replace("file:///", "file://localhost/", 1)  # Python 3.11's pip requires a host name
         url = f"{vcs['vcs']}+{url}@{vcs['commit_id']}"
     if subdirectory := origin.get("subdirectory"):
         url += f"#subdirectory={subdirectory}"

@@ -201,8 +201,6 @@ def shielded(work: Callable[[], None]) -> None:
 
 def detach(work: Callable[[], None]) -> None:
     """Start clean-up work for which the caller need not wait. It ends with the process."""
-    if sys.is_finalizing():
-        return  # Python 3.11 would wait for ever for the thread to start
     with suppress(RuntimeError):  # the interpreter ends
         threading.Thread(target=in_this_process(work), daemon=True).start()
 

@@ -106,7 +106,7 @@ class Semaphore:
     def _own_slot(self) -> Slot:
         own = _own(self._of_blocks + self._acquired)
         if not own and len(acquired := self._acquired[:2]) == 1 and acquired[0]._pid == os.getpid():
-            own = acquired  # before Python 3.12, `asyncio.wait_for` calls `acquire` in a task of its own
+            own = acquired  # `asyncio.shield` and `asyncio.gather` call `acquire` in a task of its own
         if not own:
             raise RuntimeError("the caller has no slot of the semaphore: use it in its block, or after acquire()")
         return max(own, key=lambda slot: slot.revision)

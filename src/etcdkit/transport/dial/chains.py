@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from etcdkit.base.certificates.x509 import ADDRESS, EMAIL, URI, GeneralName, X509Fields, read_certificates
+from etcdkit.base.certificates.x509 import ADDRESS, EMAIL, URI, GeneralName, X509Fields, read_der
 
 WRONG_PURPOSE: Final = 26  # OpenSSL's code for a key usage that does not fit.
 _URI_HOST: Final = re.compile(rb"[^:/?#]+://(?:[^/?#]*@)?([\w.-]+)(?::\d*)?(?:[/?#]|\Z)")
@@ -15,17 +15,17 @@ _URI_HOST: Final = re.compile(rb"[^:/?#]+://(?:[^/?#]*@)?([\w.-]+)(?::\d*)?(?:[/
 
 def read_chains(tls: Any) -> list[list[X509Fields]]:
     """Return all that the other side sent, and the verified chain. A resumed session has none. Raise an SSLError."""
-    # The public methods exist only since Python 3.13.
-    chains = tls._sslobj.get_unverified_chain(), tls._sslobj.get_verified_chain()
-    return [read_chain(each.public_bytes().encode() for each in chain or ()) for chain in chains]
+    return [read_chain(tls.get_unverified_chain()), read_chain(tls.get_verified_chain())]
 
 
-def read_chain(pems: Iterable[bytes]) -> list[X509Fields]:
+def read_chain(ders: Iterable[bytes]) -> list[X509Fields]:
     """Raise an SSLError if a certificate cannot be read."""
-    found = [read_certificates(pem) for pem in pems]
-    if not all(found):
-        raise verify_error("malformed certificate")
-    return [each[0] for each in found]
+    chain = []
+    for der in ders:
+        if (fields := read_der(der)) is None:
+            raise verify_error("malformed certificate")
+        chain.append(fields)
+    return chain
 
 
 def verify_error(message: str, code: int = 1) -> ssl.SSLCertVerificationError:

@@ -251,8 +251,8 @@ class Credentials:
         if settings.max_version:
             context.maximum_version = VERSIONS[settings.max_version]
         context.options |= ssl.OP_NO_RENEGOTIATION
-        # Debian 12's Python sets this, and a connection that was cut would look like one that has ended.
-        context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", ssl.Options(0))
+        # Some builds of Python set this, and a connection that was cut would look like one that has ended.
+        context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", ssl.Options(0))  # OpenSSL 3 has it
         names = openssl_names(settings.cipher_suites or DEFAULT_SUITES)
         if not names:
             # Only suites of TLS 1.3 were named, or ones that OpenSSL no longer has: nothing is left for TLS 1.2.

@@ -89,7 +89,7 @@ class LenientContext:
 
 
 def _read(chain: list[crypto.X509]) -> list[X509Fields]:
-    return read_chain(crypto.dump_certificate(crypto.FILETYPE_PEM, each) for each in chain)
+    return read_chain(crypto.dump_certificate(crypto.FILETYPE_ASN1, each) for each in chain)
 
 
 def _may_go_on(has_namesakes: bool, _: SSL.Connection, one: crypto.X509, code: int, depth: int, is_valid: int) -> bool:

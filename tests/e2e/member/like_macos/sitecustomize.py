@@ -33,9 +33,8 @@ def refuse_linux(event, arguments):
 for module, names in LINUX_ONLY.items():
     for name in names.split():
         vars(module).pop(name, None)
-# From Python 3.13 on, this calls sched_getaffinity. A build without that has the alias.
-if hasattr(os, "process_cpu_count"):
-    os.process_cpu_count = os.cpu_count
+# This calls sched_getaffinity. A build without that has the alias.
+os.process_cpu_count = os.cpu_count
 fcntl.F_FULLFSYNC = 51
 fcntl.fcntl = fcntl_with_full_sync
 sys.addaudithook(refuse_linux)

@@ -17,6 +17,5 @@ for module, pattern in OPTIONAL.items():
     for name in list(names):
         if re.fullmatch(pattern, name):
             del names[name]
-# From Python 3.13 on, this calls sched_getaffinity. A build without that has the alias.
-if hasattr(os, "process_cpu_count"):
-    os.process_cpu_count = os.cpu_count
+# This calls sched_getaffinity. A build without that has the alias.
+os.process_cpu_count = os.cpu_count

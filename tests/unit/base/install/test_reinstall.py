@@ -24,7 +24,7 @@ def record(tmp_path, monkeypatch):
     ("origin", "source"),
     [
         ({"url": "https://example.org/e.git", **GIT}, ["etcdkit[server] @ git+https://example.org/e.git@abc"]),
-        ({"url": "file:///srv/e", **GIT}, ["etcdkit[server] @ git+file://localhost/srv/e@abc"]),
+        ({"url": "file:///srv/e", **GIT}, ["etcdkit[server] @ git+file:///srv/e@abc"]),
         ({"url": "file:///srv/it%27s%20here", "dir_info": {}}, ["/srv/it's here[server]"]),
         ({"url": "file:///srv/e", "dir_info": {"editable": True}}, ["--editable", "/srv/e[server]"]),
         ({"url": "file:///srv/e-py3-none-any.whl", "archive_info": {}}, [".[server]"]),

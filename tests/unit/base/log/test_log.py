@@ -134,7 +134,7 @@ def test_a_line_may_say_that_it_has_no_exception() -> None:
 
 def test_equal_lines_of_one_second_are_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(time, "time", lambda: 1_700_000_000.5)
-    monkeypatch.setattr(time, "time_ns", lambda: 1_700_000_000_500_000_000)  # the clock of `logging` from 3.13 on
+    monkeypatch.setattr(time, "time_ns", lambda: 1_700_000_000_500_000_000)  # the clock of `logging`
 
     def log_many(log: logging.Logger) -> None:
         for number in range(350):

@@ -56,11 +56,9 @@ async def _serve(session: Session) -> None:
                     tasks.create_task(_print_events(session, _start(client, watch, watchers), watch))
     except* Exit as exits:
         # The first cause determines the exit code.
-        first = _first(exits)
+        raise _first(exits) from None
     finally:
         await client.close()
-    # Inside `except*`, Python before 3.11.4 would wrap it in a new group.
-    raise first
 
 
 def _read_lines(loop: asyncio.AbstractEventLoop) -> asyncio.Queue[bytes]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import os
 import resource
 import signal
@@ -339,8 +338,6 @@ def test_without_a_free_view_a_hash_fails_and_the_store_does_not(tmp_path: Path)
             views.append(backend.start_hash())
     while views:
         views.pop().close()
-    # Python 3.12 and early 3.13 free what a generator refers to only then, if it is closed before it ran (gh-142766).
-    gc.collect()
 
     assert backend.hash() == backend.hash()
     backend.close()
