@@ -82,7 +82,7 @@ class DiskWrites:
                 rates = list(pool.map(partial(CountedCluster.count_updates, rate=rate), sides))
                 if self.is_aged:
                     compactions = pool.map(partial(CountedCluster.count_compaction, rate=rate), sides)
-                    rates = list(map(add_compaction, rates, compactions))
+                    rates = list(map(add_compaction, rates, compactions, strict=True))
                 print(f"    {rate} updates/s: {' / '.join(f'{one.kilobytes:,.1f}' for one in rates)} kB/s", flush=True)
                 for values, written in zip(results, rates, strict=True):
                     for row, value in zip(self.rows_at(rate), written, strict=True):

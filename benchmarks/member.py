@@ -197,5 +197,5 @@ def is_healthy(port: int, context: ssl.SSLContext | None = None) -> bool:
     url = f"{'http' if context is None else 'https'}://127.0.0.1:{port}/health"
     try:
         return bool(json.loads(read_page(url, context, timeout=START_SECONDS_MAX)[1]).get("health") == "true")
-    except (OSError, http.client.HTTPException, ValueError):
+    except OSError, http.client.HTTPException, ValueError:
         return False

@@ -10,7 +10,6 @@ import statistics
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TypeVar
 
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
 from benchmarks.catalogue import FAILOVER, REAL
@@ -26,8 +25,6 @@ from benchmarks.queues import QueueJobs
 from benchmarks.requests import DistinctPuts
 from benchmarks.scenario import Row, Sample, Scenario, Workbench
 from benchmarks.storms import STORMS
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -175,7 +172,7 @@ def _measure_round(
         yield contender, _measure(partial(scenario.measure, bench, contender), contender.value, results)
 
 
-def _measure(measure: Callable[[], T], name: str, results: list[Result]) -> T:
+def _measure[T](measure: Callable[[], T], name: str, results: list[Result]) -> T:
     """Measure, and once more after a failure (another program may have taken the port); the report mentions it."""
     try:
         return measure()

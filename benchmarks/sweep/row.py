@@ -8,7 +8,7 @@ from collections.abc import Callable, Hashable, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, Generic, Protocol, TypeVar, cast
+from typing import Any, Final, Protocol, cast
 
 from benchmarks.process import BenchError
 from benchmarks.sweep.shapes import Pair, Shape
@@ -21,7 +21,6 @@ NO_PEER: Final = ()
 
 # One turn of a row. It raises BenchError if an answer is wrong.
 Action = Callable[[], object]
-Shared = TypeVar("Shared")
 
 
 class Lacking(Exception):
@@ -42,9 +41,6 @@ class Measured(Protocol):
         """Return the CPU time that it has used so far."""
 
 
-Target = TypeVar("Target", bound=Measured)
-
-
 class Lab:
     """Holds what the rows of one interface share, such as a filled member."""
 
@@ -55,14 +51,14 @@ class Lab:
         self._stack = stack
         self._shared: dict[Hashable, Any] = {}
 
-    def share(self, key: Hashable, start: Callable[[], AbstractContextManager[Shared]]) -> Shared:
+    def share[Shared](self, key: Hashable, start: Callable[[], AbstractContextManager[Shared]]) -> Shared:
         """Return what was started for this key, or start it."""
         if key not in self._shared:
             self._shared[key] = self._stack.enter_context(start())
             self.has_written = True
         return cast(Shared, self._shared[key])
 
-    def remember(self, key: Hashable, make: Callable[[], Shared]) -> Shared:
+    def remember[Shared](self, key: Hashable, make: Callable[[], Shared]) -> Shared:
         """Like `share`, for what needs no closing."""
         return self.share(key, lambda: nullcontext(make()))
 
@@ -97,7 +93,7 @@ class Case:
 
 
 @dataclass(frozen=True, slots=True)
-class Row(Generic[Target]):
+class Row[Target: Measured]:
     name: str
     size: int  # the smaller one, before the seed scales it
     unit: str  # what the size counts

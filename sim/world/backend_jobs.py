@@ -113,7 +113,7 @@ class JobBackend(VirtualBackend):
     def are_deletions_committed(self) -> bool:
         return True  # there are no pages to wait for
 
-    def end_deletions(self) -> Generator[None, None, None]:
+    def end_deletions(self) -> Generator[None]:
         yield from ()
 
     def start_export(self, on_decided: Callable[[], None] | None = None, is_native: bool = False) -> VirtualExport:
@@ -130,7 +130,7 @@ class JobBackend(VirtualBackend):
     def start_defragment(self) -> NoReturn:
         raise JobError("defragmentation: a simulated store has no pages")
 
-    def start_scrub(self) -> Generator[int, None, None]:
+    def start_scrub(self) -> Generator[int]:
         yield from ()  # there are no pages to verify
 
     def start_hash(self) -> NoReturn:

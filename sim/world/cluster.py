@@ -9,7 +9,6 @@ from __future__ import annotations
 import random
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError
@@ -47,8 +46,6 @@ LATE_LEARNER_SHARE = 0.5
 VISITORS_AT_ONCE = 3
 # The mean delay of a founder that starts late.
 LATE_FOUNDER_SECONDS = 1.0
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -246,7 +243,7 @@ class SimulatedCluster:
 
     # -- the operator's requests
 
-    def ask_member(
+    def ask_member[T](
         self,
         member: SimulatedProcess,
         what: str,

@@ -109,7 +109,7 @@ class DiskQueue:
         wal.tear = steps
         try:
             self._work(self._jobs[0][0])
-        except (ProcessKilled, InjectedError):
+        except ProcessKilled, InjectedError:
             return
         except Exception as error:
             raise InvariantError(f"a job of the disk failed: {error!r}") from error

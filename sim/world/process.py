@@ -407,7 +407,7 @@ class SimulatedProcess:
             await self.server.refuse_requests()
             await self.server.stop()
             self.server.close()
-        except (ProcessKilled, DiskFailure):  # a task keeps the exception to itself
+        except ProcessKilled, DiskFailure:  # a task keeps the exception to itself
             pass
         self._on_exit(self)
 

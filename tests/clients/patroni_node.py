@@ -136,7 +136,7 @@ class PatroniNode:
     def _postmaster(self) -> int | None:
         try:
             pid = int((self.data_dir / "postmaster.pid").read_text().split("\n", 1)[0])
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
         return pid if _lives(pid) else None
 
@@ -147,7 +147,7 @@ class PatroniNode:
             connection.request("GET", path)
             answer: dict[str, Any] = json.loads(connection.getresponse().read())
             return answer
-        except (OSError, http.client.HTTPException, ValueError):
+        except OSError, http.client.HTTPException, ValueError:
             return None
         finally:
             connection.close()

@@ -11,16 +11,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 import uvloop
 
 from tests.support.patience import PATIENCE_SECONDS
 
-Value = TypeVar("Value")
 
-
-def run(scenario: Coroutine[Any, Any, Value]) -> Value:
+def run[Value](scenario: Coroutine[Any, Any, Value]) -> Value:
     """Run a coroutine in a new event loop. Fail if it takes longer than PATIENCE_SECONDS."""
 
     async def bounded() -> Value:

@@ -118,7 +118,7 @@ class HarnessMember:
             self.start(wait=not is_learner)
             if is_learner:
                 wait_until((self.data_dir / "member/wal").exists, self.running.log_tail, needs=self.running.process)
-        except (RuntimeError, AssertionError):
+        except RuntimeError, AssertionError:
             if self.count(NOT_LISTED) == before:
                 raise
             return False

@@ -11,27 +11,25 @@ import asyncio
 import inspect
 import time
 from collections.abc import Callable
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 PATIENCE_SECONDS: Final = 240.0
 # A package index may be far away, and a busy machine takes minutes to install and compile. As much as pytest allows.
 INSTALL_SECONDS: Final = 540.0
-
-_Found = TypeVar("_Found")
 
 
 class _Process(Protocol):
     def poll(self) -> int | None: ...
 
 
-def wait_until(
-    condition: Callable[[], _Found | None],
+def wait_until[Found](
+    condition: Callable[[], Found | None],
     what: str | Callable[[], object] = "the condition",
     *,
     ignoring: type[Exception] | tuple[type[Exception], ...] = (),
     needs: _Process | None = None,
     pause_seconds: float = 0.05,
-) -> _Found:
+) -> Found:
     """Return the first true result of `condition`. Fail after PATIENCE_SECONDS, or when the process `needs` has ended.
 
     The errors in `ignoring` count as false. `what` goes into the message; a function is called only then.

@@ -8,7 +8,7 @@ Rules
 from __future__ import annotations
 
 from collections.abc import Awaitable
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdkit.base.errors import MemberNotEnoughStarted, Unhealthy
 from sim.checks.rules.member import ObservedMember
@@ -16,10 +16,8 @@ from sim.checks.rules.member import ObservedMember
 # A younger connection does not count.
 TRUSTED_SECONDS: Final = 5.0
 
-T = TypeVar("T")
 
-
-async def judge_adding(member: ObservedMember, request: Awaitable[T], *, is_learner: bool) -> T:
+async def judge_adding[T](member: ObservedMember, request: Awaitable[T], *, is_learner: bool) -> T:
     voters, started, connected = _list_voters(member)
     is_started = is_learner or 2 * len(started) > len(voters) + 1 or len(started) == len(voters) == 1
     is_connected = 2 * len(connected) > len(voters) + 1 or len(voters) == 1
@@ -27,7 +25,7 @@ async def judge_adding(member: ObservedMember, request: Awaitable[T], *, is_lear
     return await _judge(member, request, is_safe=is_safe)
 
 
-async def judge_removal(member: ObservedMember, request: Awaitable[T], leaving: int) -> T:
+async def judge_removal[T](member: ObservedMember, request: Awaitable[T], leaving: int) -> T:
     server, (voters, started, connected) = member.server, _list_voters(member)
     is_learner = any(each.id == leaving and each.is_learner for each in server.membership.get_members())
     is_down = leaving != server.member_id and server.peers.network.active_since(leaving) is None
@@ -47,7 +45,7 @@ def _list_voters(member: ObservedMember) -> tuple[set[int], set[int], set[int]]:
     return set(ages), {each.id for each in voters if each.name}, connected | (ages.keys() & {server.member_id})
 
 
-async def _judge(member: ObservedMember, request: Awaitable[T], *, is_safe: bool) -> T:
+async def _judge[T](member: ObservedMember, request: Awaitable[T], *, is_safe: bool) -> T:
     schedule = member.context.schedule
     event, is_refused = schedule.number, False
 
@@ -58,6 +56,6 @@ async def _judge(member: ObservedMember, request: Awaitable[T], *, is_safe: bool
     schedule.call_later(0.0, check)
     try:
         return await request
-    except (MemberNotEnoughStarted, Unhealthy):
+    except MemberNotEnoughStarted, Unhealthy:
         is_refused = schedule.number == event
         raise

@@ -157,7 +157,7 @@ def _connect_tls(url: Url, limits: Limits, tls: TlsMaker) -> socket.socket:
         next(handshake(connect, context, name, ["http/1.1"]))
     except StopIteration as finished:
         return cast(socket.socket, finished.value)
-    except (ssl.SSLEOFError, ConnectionResetError):
+    except ssl.SSLEOFError, ConnectionResetError:
         raise NoResponse("EOF") from None
     except ssl.SSLError as error:
         raise NoResponse(handshake_reason(error)) from None

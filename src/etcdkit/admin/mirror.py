@@ -101,7 +101,7 @@ class MirrorJob:
         key = self._prefix + new_key.removeprefix(self._new_prefix)
         try:
             return bool(self._source.kv.get(key, revision=revision, count_only=True, timeout=None).count)
-        except (Compacted, FutureRev):
+        except Compacted, FutureRev:
             return False
 
     def _prune(self, extra: Iterator[bytes], revision: int, cluster_id: int) -> None:

@@ -116,7 +116,7 @@ def _others_can_read(mode: int) -> bool:
 def _read_password_file(path: str, place: str) -> str:
     try:
         password = read_password(path).decode()
-    except (NotUtf8Error, UnicodeDecodeError):
+    except NotUtf8Error, UnicodeDecodeError:
         raise ValueError(f"{place}: {NotUtf8Error(path)}") from None
     except OSError as error:
         raise ValueError(f"{place} cannot be read: {(error.strerror or str(error)).lower()}") from None

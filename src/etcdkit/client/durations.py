@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from datetime import timedelta
 from math import ceil
-from typing import TypeAlias
 
 from etcdkit.client.space import to_number
 
 # A number is seconds.
-Duration: TypeAlias = float | timedelta
+type Duration = float | timedelta
 # The cluster counts the time of a lease in whole seconds.
-Ttl: TypeAlias = int | timedelta
+type Ttl = int | timedelta
 
 
 def to_seconds(duration: Duration, what: str) -> float:

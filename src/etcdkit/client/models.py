@@ -13,14 +13,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import fields as dataclass_fields
 from dataclasses import is_dataclass
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.client.errors import InvalidSettings
 
 if TYPE_CHECKING:
     from pydantic_core import ErrorDetails
 
-Model = TypeVar("Model")
 
 # pydantic fills these into its messages from the model. All other parts may come from the value.
 SAFE_MESSAGE_PARTS: Final = frozenset(
@@ -34,7 +33,7 @@ class _Folder(dict[str, Any]):
     """The fields that come from separate keys, unlike those of a JSON object."""
 
 
-class Converter(Generic[Model]):
+class Converter[Model]:
     """For one model and one prefix."""
 
     def __init__(self, model: type[Model], prefix: str) -> None:

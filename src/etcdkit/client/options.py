@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.go.duration import parse_nanoseconds
 from etcdkit.client.connection_settings import ConnectionSettings, NoEndpointWithTls, split_login
@@ -24,7 +24,6 @@ from etcdkit.transport.grpc.keepalive import Keepalive
 if TYPE_CHECKING:
     import ssl
 
-RpcClients = TypeVar("RpcClients")
 
 ENDPOINT_DEFAULT: Final = "127.0.0.1:2379"
 TIMEOUT_SECONDS_DEFAULT: Final = 5.0
@@ -65,7 +64,7 @@ class Options:
     # One for all threads, watches and event loops. Otherwise each new one would begin at a member that hangs.
     setbacks: Setbacks = field(default_factory=dict, init=False, repr=False, compare=False)
 
-    def connect(
+    def connect[RpcClients](
         self, make: Callable[..., RpcClients], endpoints: tuple[str, ...] = (), login: object = None
     ) -> RpcClients:
         """Return an RpcClient or an AsyncRpcClient for these endpoints, or for all."""

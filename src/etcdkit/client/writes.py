@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from google.protobuf.message import Message
+
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import Method
 
 
-def _hedged(plain: Method[Answer]) -> Method[Answer]:
+def _hedged[Answer: Message](plain: Method[Answer]) -> Method[Answer]:
     return Method(plain.path, plain.answer, repeatable=True, is_hedged=True)
 
 

@@ -72,7 +72,7 @@ class RpcSpec(NamedTuple):
         """Whether its client may pause even while others wait for memory. A member limits the number of such calls."""
         return self.name == "Maintenance/Snapshot"
 
-    def get_descriptor(self) -> "MethodDescriptor":
+    def get_descriptor(self) -> MethodDescriptor:
         """Return the method as its .proto file has it. Those of Health are in none."""
         # Imported here, because clients need only some of these.
         from etcdkit.pb import rpc_pb2, traffic_pb2, v3election_pb2, v3lock_pb2

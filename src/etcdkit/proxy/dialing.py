@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdkit.base.host import socket_options
 from etcdkit.transport.dial.reasons import dial_text
@@ -13,9 +13,6 @@ from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.srv import SrvTarget
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 from etcdkit.transport.tls.client import HandshakeFailed
-
-ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
-ResultT = TypeVar("ResultT")
 
 # Go's default for connections that it opens: a host that vanished is noticed in about three minutes.
 KEEPALIVE_SECONDS: Final = 15
@@ -25,7 +22,9 @@ class DialFailed(Exception):
     """The member cannot be reached; `str()` is Go's text."""
 
 
-async def dial(target: SrvTarget, factory: Callable[[], ProtocolT], *, seconds_max: float) -> ProtocolT:
+async def dial[ProtocolT: asyncio.Protocol](
+    target: SrvTarget, factory: Callable[[], ProtocolT], *, seconds_max: float
+) -> ProtocolT:
     """Return the protocol that `factory` made, connected over TCP. Raise DialFailed."""
     transport, protocol = await _wait_dial(connect_tcp(factory, target.host, target.port), target, seconds_max)
     sock = transport.get_extra_info("socket")
@@ -38,7 +37,7 @@ async def probe(target: SrvTarget, *, seconds_max: float) -> None:
     await _wait_dial(connect_tcp(_Closing, target.host, target.port), target, seconds_max)
 
 
-async def _wait_dial(attempt: Awaitable[ResultT], target: SrvTarget, seconds_max: float) -> ResultT:
+async def _wait_dial[ResultT](attempt: Awaitable[ResultT], target: SrvTarget, seconds_max: float) -> ResultT:
     try:
         async with asyncio.timeout(seconds_max):
             return await attempt

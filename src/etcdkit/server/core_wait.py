@@ -24,7 +24,7 @@ def read_waited_seconds() -> float | None:
             return int(os.read(descriptor, 128).split()[1]) / 1e9
         finally:
             os.close(descriptor)
-    except (OSError, IndexError, ValueError):
+    except OSError, IndexError, ValueError:
         return None
 
 

@@ -10,13 +10,11 @@ property returns the value to use. Negative numbers, which etcd accepts too, mea
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdkit.base.behavior import AUTO, BEHAVIORS, V3_5, Behavior
 from etcdkit.base.host.memory_limit import BUDGET_BYTES_WITHOUT_LIMIT
 from etcdkit.base.host.memory_plan import MemoryPlan
-
-Number = TypeVar("Number", int, float)
 
 QUOTA_BACKEND_BYTES_DEFAULT: Final = 2 * 1024 * 1024 * 1024
 CATCHUP_ENTRIES_DEFAULT: Final = 5_000
@@ -148,6 +146,6 @@ class ServerSettings:
         return self.election_timeout_ms / 1_000
 
 
-def usual(value: Number, default: Number) -> Number:
+def usual[Number: (int, float)](value: Number, default: Number) -> Number:
     """Return the value, or the default if it is 0 or negative."""
     return value if value > 0 else default

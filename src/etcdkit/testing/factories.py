@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import closing
 from importlib import import_module
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import pytest
 
@@ -32,7 +32,6 @@ EXECUTABLE_OPTION: Final = "--etcd-exec"
 ENDPOINTS_OPTION: Final = "--etcd-endpoints"
 
 Scope = Literal["session", "package", "module", "class", "function"]
-AnyServed = TypeVar("AnyServed", bound="Served[Any]")
 
 
 def etcd_server(
@@ -63,7 +62,9 @@ def etcd_server(
     return server
 
 
-def _make(kind: type[AnyServed], request: pytest.FixtureRequest, **settings: Any) -> AnyServed:
+def _make[AnyServed: "Served[Any]"](
+    kind: type[AnyServed], request: pytest.FixtureRequest, **settings: Any
+) -> AnyServed:
     """Return an etcd that runs the program that `describe_program` names. Fail with one line if there is none."""
     from etcdkit.testing.installed import find_on_path, needs_another_etcd
     from etcdkit.throwaway.served import NotInstalled

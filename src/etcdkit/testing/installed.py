@@ -64,7 +64,7 @@ def _read_title(path: str) -> str:
                 # A script that ignores its arguments has started a member.
                 os.killpg(process.pid, signal.SIGKILL)
                 raise
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     if process.returncode:
         return ""

@@ -13,15 +13,13 @@ import socket
 import threading
 from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import Future
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from etcdkit.base.host.system import find_port_owners
 from etcdkit.throwaway.ports import HOST
 from etcdkit.transport.acceptor import Acceptor
 
 READ_BYTES: Final = 64 * 1024
-
-Result = TypeVar("Result")
 
 
 class _Connection:
@@ -69,7 +67,7 @@ class Links:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def _do(self, work: Coroutine[Any, Any, Result]) -> Result:
+    def _do[Result](self, work: Coroutine[Any, Any, Result]) -> Result:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
 
     # -- called by tests
@@ -148,7 +146,7 @@ class Links:
                 )
             finally:
                 far_writer.close()
-        except (OSError, asyncio.CancelledError):
+        except OSError, asyncio.CancelledError:
             pass  # one end has gone, or the cluster is stopped
 
     async def _forward(

@@ -7,7 +7,7 @@ import tempfile
 from collections.abc import Sequence
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Final, Generic, Self, TypeVar
+from typing import Final, Self
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
@@ -21,14 +21,12 @@ from etcdkit.throwaway.v2_keys import delete_v2_keys
 
 START_ATTEMPTS_MAX: Final = 5
 
-AnyMember = TypeVar("AnyMember", bound=EtcdMember)
-
 
 class NotInstalled(RuntimeError):
     """A library is missing. The text is one line that says what to install."""
 
 
-class Served(Access, Generic[AnyMember]):
+class Served[AnyMember: EtcdMember](Access):
     """An etcd whose processes belong to the tests. Subclasses launch its `members`."""
 
     def __init__(

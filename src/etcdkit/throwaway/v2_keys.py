@@ -33,7 +33,7 @@ def _ask(connection: HTTPConnection, verb: str, path: str) -> bytes:
         connection.request(verb, f"/v2/keys{path}")
         response = connection.getresponse()
         body = response.read()
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         return b""  # the port serves gRPC alone, as with --listen-client-http-urls
     if response.status == HTTPStatus.UNAUTHORIZED and b"the v2 API is closed" in body:
         return b""  # by v3 authentication, so no test has written there

@@ -8,16 +8,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from itertools import zip_longest
-from typing import Any, TypeVar
+from typing import Any
 
 from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
 from etcdkit.transport.grpc.aio_race import AsyncRace
 
-ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
-ResultT = TypeVar("ResultT")
 
-
-async def connect_tcp(
+async def connect_tcp[ProtocolT: asyncio.Protocol](
     factory: Callable[[], ProtocolT],
     host: str,
     port: int,
@@ -34,7 +31,7 @@ async def connect_tcp(
         return await _connect_first(factory, addresses, port, local_address)
 
 
-async def _connect_first(
+async def _connect_first[ProtocolT: asyncio.Protocol](
     factory: Callable[[], ProtocolT], addresses: list[str], port: int, local_address: tuple[str, int] | None
 ) -> tuple[asyncio.Transport, ProtocolT]:
     loop = asyncio.get_running_loop()
@@ -99,7 +96,7 @@ async def resolve(host: str) -> list[str]:
     return sorted((str(place[0]) for _, place in places), key=lambda address: ":" in address)
 
 
-def look_up(job: partial[ResultT]) -> asyncio.Future[ResultT]:
+def look_up[ResultT](job: partial[ResultT]) -> asyncio.Future[ResultT]:
     """Return the future result of a job of `dial.lookup`."""
     loop = asyncio.get_running_loop()
     future: asyncio.Future[ResultT] = loop.create_future()

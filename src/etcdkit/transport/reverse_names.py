@@ -37,6 +37,6 @@ def _ask_dns(address: str) -> list[str]:
 
     try:
         records = asyncio.run(read_resolver(RESOLV_CONF).resolve_address(address))
-    except (dns.exception.DNSException, OSError):
+    except dns.exception.DNSException, OSError:
         return []
     return [str(record) for record in records]

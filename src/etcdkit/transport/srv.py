@@ -87,7 +87,7 @@ class Dns:
         try:
             resolver = self._resolver or read_resolver(RESOLV_CONF)
             answer = await self._search(resolver, name)
-        except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
+        except dns.resolver.NXDOMAIN, dns.resolver.NoAnswer:
             raise LookupFailed(f"lookup {name}: no such host") from None
         except (dns.exception.DNSException, OSError) as error:
             raise LookupFailed(f"lookup {name}: {str(error) or type(error).__name__}") from None

@@ -114,7 +114,7 @@ class Worker:
             announced = json.dumps(state | {"waiting": state["waiting"] + 1})
             self._client.test_and_set("/job/state", announced, json.dumps(state), ttl=ALIVE_SECONDS)
             self._wait_for_end(state["round"])
-        except (etcd.EtcdKeyNotFound, etcd.EtcdCompareFailed):  # Another worker was faster.
+        except etcd.EtcdKeyNotFound, etcd.EtcdCompareFailed:  # Another worker was faster.
             pass
         return False
 

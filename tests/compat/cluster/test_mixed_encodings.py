@@ -49,7 +49,7 @@ def odd_operations(seed):
     for operation in generate(seed, OPERATIONS, compactions=False):
         try:
             request = PROPOSED[operation.path.rpartition(b"/")[2]].FromString(operation.message)
-        except (KeyError, DecodeError):
+        except KeyError, DecodeError:
             continue
         if not isinstance(request, pb.TxnRequest) or is_comparable(request):
             yield replace(operation, message=encode_oddly(rng, request))

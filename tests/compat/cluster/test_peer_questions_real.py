@@ -17,7 +17,7 @@ from collections.abc import Callable, Coroutine, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import pytest
 
@@ -46,7 +46,6 @@ from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=5)
 
-Seen = TypeVar("Seen")
 
 LEASE: Final = 7
 COMPARED_HEADERS: Final = ("content-type", "allow", "x-etcd-cluster-id", "x-content-type-options", "location")
@@ -218,7 +217,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster
         yield running
 
 
-def wait_for(question: Callable[[], Coroutine[Any, Any, Seen]]) -> Seen:
+def wait_for[Seen](question: Callable[[], Coroutine[Any, Any, Seen]]) -> Seen:
     return asyncio.run(asyncio.wait_for(question(), PATIENCE_SECONDS))
 
 

@@ -7,7 +7,6 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -26,7 +25,6 @@ from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=5)
 
-Seen = TypeVar("Seen")
 
 WATCH = b"/etcdserverpb.Watch/Watch"
 WATCHERS = 1000
@@ -92,7 +90,7 @@ def test_the_same_flags(tmp_path: Path) -> None:
     assert flags(reference_binary("etcd")) - flags(ours_binary("etcd")) == set()
 
 
-def with_and_without_proxy(folder: Path, script: Callable[[str], Seen]) -> tuple[Seen, Seen]:
+def with_and_without_proxy[Seen](folder: Path, script: Callable[[str], Seen]) -> tuple[Seen, Seen]:
     """Return what `script` sees of a member, and of a proxy before a new one with the same ids."""
     ports = free_port(), free_port()
     for name in ("direct", "proxied"):

@@ -51,7 +51,7 @@ def is_served(
         ):
             tls.sendall(HTTP_REQUEST)
             return tls.recv(4096).startswith(b"HTTP/1.1 200")
-    except (ssl.SSLError, ConnectionError):
+    except ssl.SSLError, ConnectionError:
         return False
 
 

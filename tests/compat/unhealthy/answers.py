@@ -92,7 +92,7 @@ async def over_http(side, endpoint, request, body=None, needs_leader=False):
             while content.startswith(b"{") and b"\n" in content:  # the messages of a stream
                 line, _, content = content.partition(b"\n")
                 yield describe(side, json.loads(line))
-    except (OSError, h11.RemoteProtocolError):
+    except OSError, h11.RemoteProtocolError:
         yield "end: no connection"
         return
     if content.startswith((b"{", b"[{")):

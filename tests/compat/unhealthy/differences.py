@@ -154,5 +154,6 @@ def is_known(state, question, ours, upstream):
         ours, upstream = ours[1:], upstream[1:]
     texts = state, question, "; ".join(ours), "; ".join(upstream)
     return any(
-        all(map(re.fullmatch, (each.states, each.questions, each.ours, each.upstream), texts)) for each in DIFFERENCES
+        all(map(re.fullmatch, (each.states, each.questions, each.ours, each.upstream), texts, strict=True))
+        for each in DIFFERENCES
     )

@@ -97,7 +97,7 @@ class Clients:
                 try:
                     await work(client)
                     self._add(self.done, work.__name__)
-                except (EtcdError, TimeoutError):
+                except EtcdError, TimeoutError:
                     pass
                 except Exception as error:
                     self.faults.append(f"{work.__name__}: {error!r}")
@@ -377,7 +377,7 @@ def expecting_old_panic(cluster, program):
     """etcd 3.5.1 ("real") panics if a read-only transaction is cancelled. Beside a fault, that costs the quorum."""
     try:
         yield
-    except (EtcdError, AssertionError, pytest.fail.Exception):
+    except EtcdError, AssertionError, pytest.fail.Exception:
         if program == "real" and any("panic: unexpected error during txn" in each.log for each in cluster.members):
             pytest.xfail("a member of etcd 3.5.1 panicked at a cancelled read-only transaction")
         raise

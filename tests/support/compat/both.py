@@ -11,7 +11,7 @@ import urllib.request
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
@@ -21,14 +21,12 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
-Seen = TypeVar("Seen")
-
 NEWER_VERSIONS = ("3.6.17", "3.7.4")
 POLL_SECONDS = 0.05
 
 
 @dataclass(frozen=True)
-class Both(Generic[Seen]):
+class Both[Seen]:
     """What the script saw of each."""
 
     theirs: Seen
@@ -41,7 +39,7 @@ class Starter(Protocol):
     def __call__(self, *flags: str, wait: bool = True) -> EtcdProcess: ...
 
 
-def run_restarting(
+def run_restarting[Seen](
     tmp_path: Path, script: Callable[[Starter], Seen], *, real: Path | None = None, own_flags: Sequence[str] = ()
 ) -> Both[Seen]:
     """Run `script`, which starts and stops a member as it likes, with each kind. Only ours gets `own_flags`."""
@@ -69,7 +67,7 @@ def run_restarting(
     return Both(*seen)
 
 
-def run_on_both(
+def run_on_both[Seen](
     tmp_path: Path, script: Callable[[EtcdProcess], Seen], *, flags: Sequence[str] = (), real: Path | None = None
 ) -> Both[Seen]:
     """Run `script` on a new member of each kind."""
@@ -81,7 +79,7 @@ def run_on_both(
     return run_restarting(tmp_path, once, real=real)
 
 
-def run_on_version(
+def run_on_version[Seen](
     tmp_path: Path, version: str, script: Callable[[EtcdProcess], Seen], *, flags: Sequence[str] = ()
 ) -> Both[Seen]:
     """Run `script` on Go's etcd of `version`, and on ours that behaves as it. Both have settled their versions."""

@@ -48,7 +48,7 @@ def move_leader(cluster: RunningCluster, target: HarnessMember) -> None:
 def _find_leader(cluster: RunningCluster) -> HarnessMember | None:
     try:
         return cluster.leader()
-    except (LookupError, RuntimeError):
+    except LookupError, RuntimeError:
         return None
 
 

@@ -111,7 +111,7 @@ class ProxiedLinks:
                 for pump in both:
                     pump.cancel()
                 await asyncio.gather(*both, return_exceptions=True)
-        except (OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
+        except OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError:
             pass  # one of the two ends is gone
         finally:
             for stream in (writer, to_member):

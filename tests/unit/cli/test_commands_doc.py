@@ -70,7 +70,7 @@ def command_of(table, line):
     try:
         found = find(table.ROOT, table.ROOT_FLAGS, shlex.split(line))
         FlagSet(table.flags_of(found.path)).parse(found.words)
-    except (UnknownCommand, FlagError, ValueError):
+    except UnknownCommand, FlagError, ValueError:
         return None
     return " ".join(command.name for command in found.path[1:])
 

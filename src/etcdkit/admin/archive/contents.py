@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 from hashlib import blake2b
 from pathlib import Path
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from etcdkit.admin.archive.folder import read_bucket
 from etcdkit.admin.archive.verify import compact_revision_of, read_changes, read_meta
@@ -19,8 +19,6 @@ from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import decode_revision
 
 DIGEST_BYTES: Final = 16
-
-ValueT = TypeVar("ValueT")
 
 
 class ArchivedKey(NamedTuple):
@@ -50,7 +48,9 @@ class Contents:
         """Return the values of some keys; keys that do not exist are left out."""
         return self._collect(lambda key: key in keys, lambda kv: kv.value)
 
-    def _collect(self, is_wanted: Callable[[bytes], bool], keep: Callable[[KeyValue], ValueT]) -> dict[bytes, ValueT]:
+    def _collect[ValueT](
+        self, is_wanted: Callable[[bytes], bool], keep: Callable[[KeyValue], ValueT]
+    ) -> dict[bytes, ValueT]:
         found: dict[bytes, ValueT] = {}
         for _, is_deletion, kv in read_changes(self._path, self._revision):
             if is_deletion:

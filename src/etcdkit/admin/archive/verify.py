@@ -188,7 +188,7 @@ def _verify_members(reader: BoltReader, summary: ArchiveSummary) -> None:
     for key, value in _items(reader, buckets.MEMBERS):
         try:
             is_sound = json.loads(value)["id"] == records.decode_member_id(key)
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             is_sound = False
         if not is_sound:
             raise ArchiveDamaged(f"the record of member {key.decode(errors='replace')} cannot be decoded")

@@ -49,7 +49,7 @@ def find_missing_v2(access: ClusterAccess, endpoint: str, path: Path, backup: st
     is_withheld = lacks_withheld_store(path)
     try:
         has_content = is_withheld or _Member(access, endpoint).has_content()
-    except (NoResponse, OSError, ValueError, LookupError, TypeError, AttributeError):
+    except NoResponse, OSError, ValueError, LookupError, TypeError, AttributeError:
         return None  # A proxy, or another program that is no v2 API.
     if has_content is False:
         return None
@@ -112,5 +112,5 @@ def lists_keys(answer: HttpAnswer) -> bool:
     """Return whether the answer for KEYS_PATH has keys."""
     try:
         return answer.status == HTTPStatus.OK and bool(json.loads(answer.body)["node"].get("nodes"))
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         return False  # A proxy, or another program that is no v2 API.

@@ -36,7 +36,7 @@ def read_metrics(
     after = time.time()
     try:
         date = parsedate_to_datetime(response.headers["date"]).timestamp()
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return parse_metrics(response.body), None
     return parse_metrics(response.body), (date - after, date + DATE_AGE_SECONDS_MAX - before)
 
@@ -62,7 +62,7 @@ def has_retention_flag(endpoint: str, context: ssl.SSLContext | None, seconds: f
     try:
         words = json.loads(fetch_page(endpoint, "/debug/vars", context, seconds=seconds).body)["cmdline"]
         return bool(_RETENTION_FLAG.search(" ".join(words)))
-    except (NoResponse, OSError, ValueError, LookupError, TypeError):
+    except NoResponse, OSError, ValueError, LookupError, TypeError:
         return False
 
 
@@ -75,7 +75,7 @@ def is_peer_port_open(url: str, seconds: float) -> bool:
         return False
     try:
         answer = fetch_page(url, "/trusted-network", make_context(None, verify=False), seconds=seconds)
-    except (NoResponse, OSError):
+    except NoResponse, OSError:
         return False
     return answer.status == HTTPStatus.NOT_FOUND or answer.body == b"false"  # upstream has no such page
 

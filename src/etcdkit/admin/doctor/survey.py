@@ -14,7 +14,7 @@ from functools import partial
 from math import inf
 from pathlib import Path
 from time import monotonic
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdkit.admin.access import ClusterAccess
 from etcdkit.admin.doctor import probes
@@ -44,10 +44,8 @@ from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import STATUS_PROBES, MemberIdentity, WrongMember
 
-ResponseT = TypeVar("ResponseT")
 AuthAnswer = rpc.AuthStatusResponse | rpc.AuthUserListResponse | rpc.AuthRoleListResponse
 Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | rpc.MemberListResponse | AuthAnswer
-AnswerT = TypeVar("AnswerT", bound=Answer)
 
 EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
 HASH_STEPS_METRIC: Final = "etcdkit_hash_steps_total"
@@ -254,7 +252,9 @@ class Survey:
         identity = MemberIdentity(cluster_id=self._facts.cluster_id, member_id=each.member.ID)
         return identity.describe_mismatch(found.header)
 
-    async def _ask(self, each: MemberFacts, call: Awaitable[AnswerT], what: str, *checks: str) -> AnswerT | None:
+    async def _ask[AnswerT: Answer](
+        self, each: MemberFacts, call: Awaitable[AnswerT], what: str, *checks: str
+    ) -> AnswerT | None:
         """Return the member's answer, or note that the checks lack it."""
         found = await _attempt(call)
         if (failure := self._describe_failure(each, found)) or isinstance(found, EtcdError):
@@ -478,7 +478,7 @@ def _are_comparable(members: list[MemberFacts]) -> bool:
     return len(members) < 2 or (len(spans) == 1 and None not in spans)
 
 
-async def _attempt(call: Awaitable[ResponseT]) -> ResponseT | EtcdError:
+async def _attempt[ResponseT](call: Awaitable[ResponseT]) -> ResponseT | EtcdError:
     try:
         return await call
     except EtcdError as error:

@@ -16,7 +16,7 @@ from etcdkit.client.core.failure import explain
 from etcdkit.client.keys.prefix import PAGE_BYTES
 from etcdkit.client.keys.reader import is_too_large
 from etcdkit.client.rpc.client import RpcClient
-from etcdkit.client.rpc.method import PAGE_BYTES_MAX, Answer, Method
+from etcdkit.client.rpc.method import PAGE_BYTES_MAX, Method
 from etcdkit.client.writes import is_write
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -47,7 +47,7 @@ class BulkClient:
 
         return cls(connect, client.space.namespace)
 
-    def call(self, target: Method[Answer], request: Message) -> Answer:
+    def call[Answer: Message](self, target: Method[Answer], request: Message) -> Answer:
         """Raise EtcdError. If that `is_too_large`, ask for fewer keys."""
         try:
             return self._send(target, request)
@@ -60,7 +60,7 @@ class BulkClient:
         self._bounded.close()
         self._unbounded.close()
 
-    def _send(self, target: Method[Answer], request: Message) -> Answer:
+    def _send[Answer: Message](self, target: Method[Answer], request: Message) -> Answer:
         try:
             return self._bounded.call(target, request)
         except EtcdError as error:

@@ -65,7 +65,7 @@ class Reply(NamedTuple):
 
     status: int
     headers: Mapping[str, str]
-    body: bytes | AsyncGenerator[bytes, None]
+    body: bytes | AsyncGenerator[bytes]
 
 
 class Dashboard:
@@ -128,7 +128,7 @@ async def _stream(name: str, calls: ClusterCalls, fields: Fields) -> Reply:
     )
 
 
-async def _all(first: bytes, pieces: AsyncGenerator[bytes, None]) -> AsyncGenerator[bytes, None]:
+async def _all(first: bytes, pieces: AsyncGenerator[bytes]) -> AsyncGenerator[bytes]:
     """Yield the pieces of a stream; a later error is its last line."""
     try:
         yield first

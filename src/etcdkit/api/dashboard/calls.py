@@ -16,7 +16,7 @@ from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import NEEDS_LOGIN, classify
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import Method
 from etcdkit.pb import rpc_pb2 as rpc
 
 # Unless the election timeout shows that the links are slower.
@@ -32,10 +32,12 @@ class ClusterCalls(Protocol):
     def is_one_member(self) -> bool:
         """Whether all calls reach the same member, so that it can answer reads alone without going back in time."""
 
-    async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
+    async def call[Answer: Message](
+        self, target: Method[Answer], request: Message, at: rpc.Member | None = None
+    ) -> Answer:
         """Make one call, if `at` is given to that member. Raise WrongMember if only others answer at its addresses."""
 
-    def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes, None]:
+    def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes]:
         """Send one request, and yield the messages of the answer. Closing the generator ends the call."""
 
     async def read_metrics(self, member: rpc.Member) -> str:

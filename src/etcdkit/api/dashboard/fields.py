@@ -22,7 +22,7 @@ def parse_fields(body: bytes) -> Fields:
     """Return the fields of a JSON object. Raise EtcdError."""
     try:
         found = json.loads(body or b"{}")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         found = None
     if not isinstance(found, dict):
         raise EtcdError("the request is not a JSON object", INVALID_ARGUMENT)

@@ -26,7 +26,7 @@ from etcdkit.api.dashboard.calls import ANSWER_SECONDS_DEFAULT
 from etcdkit.api.dashboard.member_route import STATUS_ONLY, MemberAddress, MemberRoute
 from etcdkit.api.v3.local import LocalMethods, WebOrigin
 from etcdkit.base.errors import FAILED_PRECONDITION, EtcdError
-from etcdkit.client.rpc.method import MAINTENANCE_STATUS, WATCH_PATH, Answer, Method
+from etcdkit.client.rpc.method import MAINTENANCE_STATUS, WATCH_PATH, Method
 from etcdkit.client.rpc.patience import wait_admitted
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity
@@ -116,7 +116,9 @@ class MemberCalls(WebOrigin):
         """Return the token, if the page has one: without it, handlers see a client without a user."""
         return self._token or None if name == b"token" else self._metadata.get(name)
 
-    async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
+    async def call[Answer: Message](
+        self, target: Method[Answer], request: Message, at: rpc.Member | None = None
+    ) -> Answer:
         if at is None or at.ID == self._identity.member_id:
             origin = copy(self)  # Other calls run at the same time.
             origin._metadata = dict(target.metadata)
@@ -134,12 +136,14 @@ class MemberCalls(WebOrigin):
         identity = MemberIdentity(cluster_id=self._identity.cluster_id, member_id=member.ID)
         return MemberRoute(identity, usable, partial(self._send, fields), self._peers.last_used)
 
-    async def _send(self, fields: Metadata, address: MemberAddress, target: Method[Answer], request: Message) -> Answer:
+    async def _send[Answer: Message](
+        self, fields: Metadata, address: MemberAddress, target: Method[Answer], request: Message
+    ) -> Answer:
         channel = await self._peers.connect(address)
         send = partial(channel.unary, target.path, request.SerializeToString(), None, fields)
         return target.answer.FromString(await wait_admitted(send, LIMITED_SECONDS_MAX))
 
-    async def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes, None]:
+    async def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes]:
         if at is None or at.ID == self._identity.member_id:
             with self._methods.open(path, self) as own:
                 await own.send(request.SerializeToString())

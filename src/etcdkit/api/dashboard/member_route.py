@@ -8,7 +8,7 @@ from typing import Final, NamedTuple, Protocol
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
-from etcdkit.client.rpc.method import MAINTENANCE_STATUS, Answer, Method
+from etcdkit.client.rpc.method import MAINTENANCE_STATUS, Method
 from etcdkit.client.rpc.traffic import TRAFFIC_TOP
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import STATUS_PROBES, MemberIdentity, WrongMember
@@ -25,7 +25,9 @@ class MemberAddress(NamedTuple):
 
 
 class SendCall(Protocol):
-    async def __call__(self, address: MemberAddress, target: Method[Answer], request: Message) -> Answer:
+    async def __call__[Answer: Message](
+        self, address: MemberAddress, target: Method[Answer], request: Message
+    ) -> Answer:
         """Make one call, on the one connection to this address."""
 
 
@@ -45,7 +47,7 @@ class MemberRoute:
         self._send = send
         self._last_used = last_used
 
-    async def call(self, target: Method[Answer], request: Message) -> Answer:
+    async def call[Answer: Message](self, target: Method[Answer], request: Message) -> Answer:
         if target.path in _CHECKED_AFTERWARDS:
             _, answer = await self._try_addresses(target, request, times=1)
             return answer
@@ -56,7 +58,7 @@ class MemberRoute:
         address, _ = await self._try_addresses(MAINTENANCE_STATUS, rpc.StatusRequest(), times=STATUS_PROBES)
         return address
 
-    async def _try_addresses(
+    async def _try_addresses[Answer: Message](
         self, target: Method[Answer], request: Message, *, times: int
     ) -> tuple[MemberAddress, Answer]:
         failures: dict[MemberAddress, EtcdError] = {}

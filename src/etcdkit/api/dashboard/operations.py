@@ -13,7 +13,7 @@ from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields
 
 Answering = Callable[[ClusterCalls, Fields], Awaitable[dict[str, Any]]]
-Streaming = Callable[[ClusterCalls, Fields], AsyncGenerator[bytes, None]]
+Streaming = Callable[[ClusterCalls, Fields], AsyncGenerator[bytes]]
 
 READS: Final[Mapping[str, Answering]] = {
     "login": access.log_in,

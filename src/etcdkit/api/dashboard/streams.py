@@ -22,7 +22,7 @@ from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
 
-async def watch_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
+async def watch_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes]:
     """Yield the changes below `prefix`, from `revision` on (0: from now on), as lines of JSON.
 
     The first line has the revision at which the watch began, so that the page can continue there after an interruption.
@@ -55,7 +55,7 @@ def _describe_event(event: kv_pb2.Event) -> dict[str, Any]:
     return {"kind": kind, "key": encode(pair.key), "revision": pair.mod_revision, "value": encode(pair.value)}
 
 
-async def export_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
+async def export_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes]:
     """Yield all keys below `prefix` as they are at one moment, one line of JSON each."""
     writer = ExportWriter()
     try:
@@ -69,7 +69,7 @@ async def export_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[byt
     yield writer.finish()
 
 
-async def download_snapshot(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
+async def download_snapshot(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes]:
     """Yield the database of one member: a file for `etcdutl snapshot restore`."""
     member = await find_member(calls, fields)
     async with aclosing(calls.stream(method.SNAPSHOT_PATH, rpc.SnapshotRequest(), member)) as messages:

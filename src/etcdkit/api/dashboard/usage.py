@@ -24,7 +24,7 @@ ROWS_MAX: Final = 1000
 PROGRESS_SECONDS: Final = 0.25
 
 
-async def measure_usage(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
+async def measure_usage(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes]:
     """Yield lines of JSON: the progress, and at last the largest rows below `prefix`."""
     tally = UsageTally(
         fields.data("prefix"),

@@ -23,7 +23,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from starlette.types import Receive, Scope, Send
 
@@ -60,8 +60,6 @@ JSON_HEADER: Final = (b"content-type", b"application/json")
 GRPC_HEADER: Final = (b"grpc-metadata-content-type", b"application/grpc")
 TEXT_HEADERS: Final = [(b"content-type", b"text/plain; charset=utf-8"), (b"x-content-type-options", b"nosniff")]
 SNAPSHOT_PATH: Final = RPC_BY_NAME["Maintenance/Snapshot"].path
-
-Result = TypeVar("Result")
 
 
 class JsonGateway:
@@ -189,7 +187,7 @@ class JsonGateway:
         try:
             while True:
                 await self._send(stream, await reader.next())
-        except (EOFError, JsonError):
+        except EOFError, JsonError:
             stream.end()
         except Gone:
             return
@@ -252,7 +250,7 @@ async def _end_with(exchange: Exchange, error: EtcdError, *, is_started: bool, i
     await exchange.write(stream_error_body(error, is_v2=is_v2))
 
 
-async def _within(timeout: float | None, work: Awaitable[Result]) -> Result:
+async def _within[Result](timeout: float | None, work: Awaitable[Result]) -> Result:
     try:
         if timeout is None:
             return await work

@@ -60,7 +60,7 @@ def parse_whole(text: str) -> Any:
     """Return the single value of `text`. Raise JsonError."""
     try:
         value, end = parse_first(text)
-    except (Incomplete, EOFError):
+    except Incomplete, EOFError:
         raise JsonError("unexpected end of JSON input") from None
     end = _skip_white(text, end)
     if end < len(text):

@@ -88,7 +88,7 @@ class _Endpoint:
             return error_response(READING_FAILED_TEXT, 400)
         try:
             response = await self._answer(body)
-        except (DecodeError, struct.error):
+        except DecodeError, struct.error:
             return error_response(MALFORMED_TEXT, 400)
         except LeaseNotFound:
             return error_response(NOT_FOUND_TEXT, 404)

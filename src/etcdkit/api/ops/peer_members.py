@@ -196,7 +196,7 @@ def _find_revision(body: bytes) -> int | None:
     """Return the revision in a request as Go's encoding/json reads it: name in any case, 0 if it is missing."""
     try:
         record = json.loads(body)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     if record is None:
         return 0

@@ -93,7 +93,7 @@ class Sampler:
         try:
             with open(f"/proc/self/task/{native_id}/schedstat", "rb") as file:
                 used = int(file.read().split()[0])
-        except (OSError, ValueError, IndexError):
+        except OSError, ValueError, IndexError:
             return 0
         before = self._used_ns.get(native_id, used)
         self._used_ns[native_id] = used

@@ -14,7 +14,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Callable
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
 from etcdkit.api.v2.access import V2Access
@@ -50,8 +50,6 @@ _METHODS: Final = ("GET", "PUT", "DELETE")
 # Roles or permissions in one request: they are read, stored and written back in one turn.
 ITEMS_MAX: Final = 100_000
 
-T = TypeVar("T")
-
 
 class AuthHandler:
     """The handler of one member."""
@@ -83,7 +81,7 @@ class AuthHandler:
             response = refusal.response
         except V2Unsupported as error:
             response = message_response(500, error.text)
-        except (EtcdError, V2Error, FormError):  # the v2 API gives no details
+        except EtcdError, V2Error, FormError:  # the v2 API gives no details
             response = message_response(500, "Internal Server Error")
         response.fields += self._cluster_field
         return response
@@ -185,7 +183,7 @@ class _Operations:
         return json_line_response(200, encode_role(await self._store.change_role(role)))
 
 
-def _read_body(request: HttpRequest, read: Callable[[str], T]) -> T:
+def _read_body[T](request: HttpRequest, read: Callable[[str], T]) -> T:
     """Return the parsed body. Raise Refusal."""
     if request.body.count(b",") > ITEMS_MAX:
         raise Refusal(message_response(400, f"More than {ITEMS_MAX} items in request body."))

@@ -142,7 +142,7 @@ class AuthApi:
             if not await self._passwords.matches(password, self._auth.password_hash(name), call):
                 log_info(self._log, "invalid password", user_name=name.decode(errors="replace"))
                 raise AuthFailed
-        except (AuthNotEnabled, Canceled):
+        except AuthNotEnabled, Canceled:
             raise
         except EtcdError as error:
             user = name.decode(errors="replace")

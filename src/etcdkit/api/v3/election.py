@@ -97,7 +97,7 @@ class ElectionApi:
             async with aclosing(queue.observe()) as leaders:
                 async for leader in leaders:
                     await waiting.write(_leader_response(leader))
-        except (Stopped, AccessWithdrawn):
+        except Stopped, AccessWithdrawn:
             raise
         except EtcdError as error:
             # Each new leader needs another read and another watch, for which the token may be too old.

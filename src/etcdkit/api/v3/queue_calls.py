@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 
 from etcdkit.api.v3.local import LocalMethods, Origin
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNKNOWN, EtcdError, Stopped, Timeout
-from etcdkit.client.rpc.method import KV_RANGE, WATCH_PATH, Answer, Method
+from etcdkit.client.rpc.method import KV_RANGE, WATCH_PATH, Method
 from etcdkit.client.rpc.queue import Queue
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.auth.open_streams import AccessWithdrawn
@@ -23,7 +23,7 @@ class QueueCalls:
         self._methods = methods
         self._origin = origin
 
-    async def call(self, target: Method[Answer], request: Message) -> Answer:
+    async def call[Answer: Message](self, target: Method[Answer], request: Message) -> Answer:
         try:
             answer = await self._methods.unary(target.path, request.SerializeToString(), self._origin)
         except EtcdError as error:
@@ -42,7 +42,7 @@ class WaiterCalls(QueueCalls):
 
     was_answered = False  # a call has succeeded
 
-    async def call(self, target: Method[Answer], request: Message) -> Answer:
+    async def call[Answer: Message](self, target: Method[Answer], request: Message) -> Answer:
         while True:
             try:
                 answer = await super().call(target, request)

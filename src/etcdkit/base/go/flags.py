@@ -8,7 +8,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from etcdkit.base.go.text import GoError, quote_text
 
@@ -18,16 +18,13 @@ class GoFlag(Protocol):
     def is_boolean(self) -> bool: ...
 
 
-Flag = TypeVar("Flag", bound=GoFlag)
-
-
 class UndefinedFlag(GoError):
     def __init__(self, name: str) -> None:
         super().__init__(f"flag provided but not defined: -{name}")
         self.name = name
 
 
-def take_flags(words: list[str], by_name: Mapping[str, Flag]) -> Iterator[tuple[str, Flag, str]]:
+def take_flags[Flag: GoFlag](words: list[str], by_name: Mapping[str, Flag]) -> Iterator[tuple[str, Flag, str]]:
     """Remove the leading flags from `words`; yield the name, the flag and the value of each. Raise GoError."""
     while words and len(words[0]) > 1 and words[0].startswith("-"):
         word = words.pop(0)

@@ -6,16 +6,14 @@ import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, TypeVar
+from typing import Final
 
 # One level of recursion takes less than 1 KiB of the stack. The system provides only the memory that is used.
 STACK_BYTES: Final = 64 * 1024 * 1024
 LEVELS_MAX: Final = 25_000
 
-T = TypeVar("T")
 
-
-def run_with_large_stack(function: Callable[[], T]) -> T:
+def run_with_large_stack[T](function: Callable[[], T]) -> T:
     """Return the result of `function`, or raise its exception. Meanwhile the caller waits."""
     levels, stack_bytes = sys.getrecursionlimit(), threading.stack_size(STACK_BYTES)
     sys.setrecursionlimit(LEVELS_MAX)

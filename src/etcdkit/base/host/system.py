@@ -295,7 +295,7 @@ def read_soft_limit(which: int) -> int | None:
     """Return a resource limit of this process; None if there is none, or the system does not tell."""
     try:
         soft, _ = resource.getrlimit(which)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return None if soft == resource.RLIM_INFINITY else soft
 
@@ -315,7 +315,7 @@ def count_disk_input() -> int:
 def _read_thread_usage() -> resource.struct_rusage | None:
     try:
         return resource.getrusage(_RUSAGE_THREAD if IS_LINUX else resource.RUSAGE_SELF)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 
@@ -359,7 +359,7 @@ def is_stopped(pid: int) -> bool:
             with open(f"/proc/{pid}/task/{thread}/stat") as stat:
                 if stat.read().rpartition(")")[2].split()[0] not in "TZX":
                     return False
-    except (FileNotFoundError, ProcessLookupError):  # a thread has ended meanwhile
+    except FileNotFoundError, ProcessLookupError:  # a thread has ended meanwhile
         return False
     return True
 

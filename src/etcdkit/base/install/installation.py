@@ -53,7 +53,7 @@ def _find_checksum(file: Path, line_prefix: bytes) -> int | None:
     try:
         found = file.stat()
         return _sum_lines(file, line_prefix, (found.st_ino, found.st_size, found.st_ctime_ns))
-    except (FileNotFoundError, NotADirectoryError, PermissionError):
+    except FileNotFoundError, NotADirectoryError, PermissionError:
         return None
 
 

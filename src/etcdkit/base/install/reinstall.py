@@ -31,7 +31,7 @@ def describe_reinstall() -> str:
         installed = distribution("etcdkit")
         installer = (installed.read_text("INSTALLER") or "").strip()
         source = _source_arguments(json.loads(installed.read_text("direct_url.json") or "{}"))
-    except (PackageNotFoundError, ValueError, KeyError):
+    except PackageNotFoundError, ValueError, KeyError:
         installer, source = "pip", []
     if installer == "uv":
         command = ["uv", "pip", "install", "--python", sys.executable, "--reinstall-package=etcdkit", "--no-cache"]

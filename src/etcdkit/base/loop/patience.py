@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
-
-ResultT = TypeVar("ResultT")
+from typing import Final
 
 # So one reading that is lost or late does not end the wait.
 READINGS_PER_PATIENCE: Final = 4
 
 
-async def wait_patiently(
+async def wait_patiently[ResultT](
     work: Awaitable[ResultT], read_progress: Callable[[], Awaitable[object]], patience_seconds: float
 ) -> ResultT:
     """Return the result of `work`. Cancel it and raise TimeoutError after `patience_seconds` without progress.

@@ -8,14 +8,12 @@ from collections.abc import Callable, Coroutine, Generator
 from contextvars import Context
 from functools import partial
 from queue import SimpleQueue
-from typing import Self, TypeVar
+from typing import Self
 
 from etcdkit.base.errors import EtcdError, unexpected
 from etcdkit.base.loop.allowance import TurnAllowance, get_allowance
 from etcdkit.base.loop.isolation import is_fatal, report_failure
 from etcdkit.base.loop.tracebacks import without_frames
-
-ResultT = TypeVar("ResultT")
 
 
 class TaskOwner:
@@ -71,7 +69,7 @@ class TaskOwner:
             report_failure("a request", error)
 
 
-async def run_in_turns(steps: Generator[None, None, ResultT], kind: str = "requests") -> ResultT:
+async def run_in_turns[ResultT](steps: Generator[None, None, ResultT], kind: str = "requests") -> ResultT:
     """Run a sliced job within the allowance.
 
     The first slice runs at once, so a small job never waits. If many large jobs can begin in one turn, each must yield
@@ -85,7 +83,7 @@ async def run_in_turns(steps: Generator[None, None, ResultT], kind: str = "reque
     return await _queue_slices(steps, kind)
 
 
-def _queue_slices(steps: Generator[None, None, ResultT], kind: str) -> asyncio.Future[ResultT]:
+def _queue_slices[ResultT](steps: Generator[None, None, ResultT], kind: str) -> asyncio.Future[ResultT]:
     loop = asyncio.get_running_loop()
     allowance = get_allowance(loop)
     ended: asyncio.Future[ResultT] = loop.create_future()
@@ -93,7 +91,7 @@ def _queue_slices(steps: Generator[None, None, ResultT], kind: str) -> asyncio.F
     return ended
 
 
-def _run_slices(
+def _run_slices[ResultT](
     allowance: TurnAllowance, kind: str, steps: Generator[None, None, ResultT], ended: asyncio.Future[ResultT]
 ) -> None:
     if ended.cancelled():
@@ -138,7 +136,7 @@ class _Turn(asyncio.Future[None]):
         wake(self)
 
 
-def _submit(job: Callable[[], ResultT]) -> asyncio.Future[ResultT]:
+def _submit[ResultT](job: Callable[[], ResultT]) -> asyncio.Future[ResultT]:
     is_accepted: SimpleQueue[bool] = SimpleQueue()
 
     def run() -> ResultT:
@@ -156,7 +154,7 @@ def _submit(job: Callable[[], ResultT]) -> asyncio.Future[ResultT]:
     return running
 
 
-async def run_on_thread(job: Callable[[], ResultT]) -> ResultT:
+async def run_on_thread[ResultT](job: Callable[[], ResultT]) -> ResultT:
     """Run blocking work on a thread. If cancelled, still wait for its end: only then may the caller close its file.
 
     Raise OSError if no thread can start.

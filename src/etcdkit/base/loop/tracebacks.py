@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
 
-ErrorT = TypeVar("ErrorT", bound=Exception)
-
-
-def without_frames(error: ErrorT) -> ErrorT:
+def without_frames[ErrorT: Exception](error: ErrorT) -> ErrorT:
     """Drop the tracebacks of a caught error.
 
     Their frames hold the request, and the variables that get the error. That reference cycle would keep the request

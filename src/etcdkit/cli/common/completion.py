@@ -61,7 +61,7 @@ def find_choices(root: Command, inherited_flags: InheritedFlags, words: Sequence
         flags = [*_by_name(inherited_flags(found.path)), *_by_name(command.flags)]
         # It refuses a last flag without a value, too: that value is what the user types.
         given = FlagSet(flags).parse(found.words)
-    except (UnknownCommand, FlagError):
+    except UnknownCommand, FlagError:
         return [], FILE_NAMES
     if typed.startswith("-"):
         return _flag_choices(typed, flags, given, command)

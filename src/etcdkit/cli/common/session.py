@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.go.text import to_bytes, to_system_text
@@ -17,7 +17,6 @@ from etcdkit.cli.common.output import print_error
 if TYPE_CHECKING:
     from etcdkit.cli.common.printer.base import Printer
 
-SettingsT = TypeVar("SettingsT")
 
 # These have two codes for some characters, so `os.fsencode` can return other bytes than the process got.
 AMBIGUOUS_ENCODINGS: Final = ("big5", "big5hkscs", "gb18030")
@@ -75,7 +74,7 @@ class CommandSession:
 
         return make_printer(self.format, sys.stdout.buffer, hex_wanted=self.hex, behavior=self.behavior)
 
-    def read_settings(self, kind: type[SettingsT]) -> SettingsT:
+    def read_settings[SettingsT](self, kind: type[SettingsT]) -> SettingsT:
         """Fill a dataclass whose fields have the names of flags. Raise Exit if it refuses the values."""
         try:
             return kind(**{name: self.flags.setting(name.replace("_", "-")) for name in kind.__annotations__})

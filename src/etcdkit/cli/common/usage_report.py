@@ -65,7 +65,7 @@ def _lines(report: UsageReport, names: list[str], format_: str, has_history: boo
         return table_lines(header, body)
     body.insert(0, [title.upper() for title in header])
     widths = [max(len(row[column]) for row in body) for column in range(len(header) - 1)]
-    return ["  ".join([*map(str.rjust, row, widths), row[-1]]) for row in body]
+    return ["  ".join([*map(str.rjust, row[:-1], widths, strict=True), row[-1]]) for row in body]
 
 
 def _cells(row: UsageRow, total: UsageRow, has_history: bool) -> list[str]:

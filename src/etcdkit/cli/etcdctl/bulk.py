@@ -16,7 +16,7 @@ from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.common.progress_line import ProgressLine
 from etcdkit.cli.etcdctl.progress_bar import REFRESH_SECONDS, ProgressBar, terminal_columns
 from etcdkit.cli.etcdctl.session import Session
-from etcdkit.client.keys.reader import Item, KeyReader
+from etcdkit.client.keys.reader import KeyReader
 from etcdkit.client.sync.keys import read_parts
 
 
@@ -30,7 +30,7 @@ def connect(session: Session) -> closing[BulkClient]:
         return closing(BulkClient(session.quiet_client))
 
 
-def read(session: Session, reader: KeyReader[Item]) -> Iterator[list[Item]]:
+def read[Item](session: Session, reader: KeyReader[Item]) -> Iterator[list[Item]]:
     with connect(session) as client, closing(StepProgress(has_output=True)) as progress, request_errors():
         for part in read_parts(client.call, reader):
             yield part
@@ -42,13 +42,13 @@ def show_bytes(session: Session, data: bytes) -> bytes:
     return hex_bytes(data) if session.hex else key_text(data).encode()
 
 
-def print_lines(parts: Iterable[list[Item]], show: Callable[[Item], bytes]) -> None:
+def print_lines[Item](parts: Iterable[list[Item]], show: Callable[[Item], bytes]) -> None:
     for part in parts:
         sys.stdout.buffer.writelines(show(item) + b"\n" for item in part)
         sys.stdout.buffer.flush()
 
 
-def print_json(
+def print_json[Item](
     name: str, parts: Iterable[list[Item]], show: Callable[[Item], bytes], rest: Callable[[], dict[str, object]]
 ) -> None:
     """Print an object with the list `name`, and then the fields of `rest`. A failure leaves it unfinished."""

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go.text import GoError, join_escapes, to_bytes, to_text
@@ -41,7 +41,6 @@ if TYPE_CHECKING:
     from etcdkit.client.rpc.aio import AsyncRpcClient
     from etcdkit.client.rpc.client import RpcClient
 
-    AnyClient = TypeVar("AnyClient", RpcClient, AsyncRpcClient)
 
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
@@ -326,7 +325,7 @@ class Session(CommandSession):
             # The default endpoint could be another cluster, and would get the password.
             raise Exit(BAD_ARGS, f"an empty --discovery-srv leaves context {name!r} without servers: pass --endpoints")
 
-    def _make_client(
+    def _make_client[AnyClient: (RpcClient, AsyncRpcClient)](
         self,
         kind: type[AnyClient],
         endpoints: list[str],

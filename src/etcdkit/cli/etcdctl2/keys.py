@@ -162,7 +162,7 @@ def _read_event(answer: HttpAnswer) -> KeyEvent:
                 _read_node(previous) if previous else None,
                 int(answer.headers.get("x-etcd-index") or 0),
             )
-    except (ClientError, KeyError, TypeError, ValueError, AttributeError):
+    except ClientError, KeyError, TypeError, ValueError, AttributeError:
         raise ClientError(INVALID_JSON) from None
     raise ClientError(text)
 

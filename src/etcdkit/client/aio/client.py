@@ -35,7 +35,7 @@ from etcdkit.client.aio.maintenance import AsyncMaintenance
 from etcdkit.client.aio.mirror import AsyncMirror
 from etcdkit.client.aio.pages import PAGE_KEYS, read_pages, read_prefix
 from etcdkit.client.aio.registration import AsyncRegistration
-from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, Value, current_caller
+from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, current_caller
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.semaphore import AsyncSemaphore
 from etcdkit.client.aio.settings import AsyncSettings
@@ -46,12 +46,11 @@ from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.keys.folders import FolderReader
-from etcdkit.client.models import Model
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import Default, Options, make_options
 from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.values import Event, FolderEntry, KeyValue, Order
@@ -378,7 +377,7 @@ class AsyncClient:
 
     # async only
     @overload
-    async def transact(
+    async def transact[Value](
         self,
         work: Callable[[AsyncStm], Awaitable[Value]],
         *,
@@ -387,12 +386,12 @@ class AsyncClient:
     ) -> Value: ...
 
     @overload
-    async def transact(
+    async def transact[Value](
         self, work: Callable[[AsyncStm], Value], *, when: Condition | None = ..., timeout: Duration | None = ...
     ) -> Value: ...
 
     # end
-    async def transact(
+    async def transact[Value](
         self,
         work: Callable[[AsyncStm], AsyncOutcome[Value]],
         *,
@@ -609,7 +608,7 @@ class AsyncClient:
         """
         return AsyncMirror(self, prefix, on_change)
 
-    def settings(
+    def settings[Model](
         self, model: type[Model], prefix: Text, *, on_change: Callable[[Model], object] | None = None
     ) -> AsyncSettings[Model]:
         """Return the keys below `prefix` as a dataclass or a pydantic model, which is kept current in its block.
@@ -653,7 +652,7 @@ class AsyncClient:
         # end
         # sync: return self._connections.current(is_exposed=True)
 
-    async def call(
+    async def call[Answer: Message](
         self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
     ) -> Answer:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.

@@ -13,7 +13,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.lease import RETRY_SECONDS
 from etcdkit.client.aio.lock import AsyncLock
 from etcdkit.client.aio.places import follow_first, read_places
-from etcdkit.client.aio.runtime import AsyncFlag, Value, cancel_when, resolve
+from etcdkit.client.aio.runtime import AsyncFlag, cancel_when, resolve
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
@@ -97,7 +97,9 @@ class AsyncElection:
         """
         return AsyncLeadership(self._client, self._name, ttl, timeout, value)
 
-    async def run(self, value: Text, work: Callable[[AsyncLeadership], Awaitable[Value]], *, ttl: Ttl = 10) -> Value:
+    async def run[Value](
+        self, value: Text, work: Callable[[AsyncLeadership], Awaitable[Value]], *, ttl: Ttl = 10
+    ) -> Value:
         """Campaign, call `work` as the leader, and return its result. After a loss, campaign and call it again.
 
         ```python
@@ -171,7 +173,7 @@ class AsyncElection:
                 if leader is not None:
                     yield leader
 
-    async def follow(self) -> AsyncGenerator[KeyValue | None, None]:
+    async def follow(self) -> AsyncGenerator[KeyValue | None]:
         """Yield what `leader` would return, and again after each change.
 
         ```python

@@ -9,15 +9,13 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from etcdkit.client.aio.lifecycle import AsyncLifecycle
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, AsyncOutcome, resolve
 
-AnyClient = TypeVar("AnyClient")
 
-
-class AsyncKeeper(Generic[AnyClient]):
+class AsyncKeeper[AnyClient]:
     """For one holder, from now on. A thin client has neither a lifecycle nor a spare."""
 
     def __init__(self, client: AnyClient) -> None:

@@ -10,9 +10,9 @@ from google.protobuf.message import Message
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.keys.history import HistoryEnd, VersionReader
-from etcdkit.client.keys.reader import Item, KeyReader
+from etcdkit.client.keys.reader import KeyReader
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import Method
 from etcdkit.client.space import Space
 from etcdkit.client.values import KeyValue
 
@@ -20,10 +20,10 @@ from etcdkit.client.values import KeyValue
 class AsyncSendRequest(Protocol):
     """The `call` of a client, or of the dashboard."""
 
-    async def __call__(self, target: Method[Answer], request: Message, /) -> Answer: ...
+    async def __call__[Answer: Message](self, target: Method[Answer], request: Message, /) -> Answer: ...
 
 
-async def read_parts(send: AsyncSendRequest, reader: KeyReader[Item]) -> AsyncGenerator[list[Item], None]:
+async def read_parts[Item](send: AsyncSendRequest, reader: KeyReader[Item]) -> AsyncGenerator[list[Item]]:
     """Yield what each response adds to the result; no part is empty. Raise EtcdError."""
     while not reader.is_done:
         try:

@@ -128,7 +128,7 @@ class AsyncPlace(AsyncHold):
             await wait.next_change()
 
 
-async def follow_first(client: AsyncStore, prefix: bytes) -> AsyncGenerator[KeyValue | None, None]:
+async def follow_first(client: AsyncStore, prefix: bytes) -> AsyncGenerator[KeyValue | None]:
     """Yield the first place, or None, and again after each change. The same may come twice in a row."""
     shown_prefix = prefix[len(client.space.namespace) :]
     with closing(AsyncWait(client)) as wait:

@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager, suppress
 from math import inf
 from time import monotonic
-from typing import BinaryIO, Final, TypeAlias, TypeVar
+from typing import BinaryIO, Final
 from weakref import WeakKeyDictionary
 
 from etcdkit.base.display.reprs import describe
@@ -26,9 +26,8 @@ from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.pb import rpc_pb2 as rpc
 
 Clients = dict[tuple[str, ...], AsyncRpcClient]
-Value = TypeVar("Value")
 # What a user's function returns.
-AsyncOutcome: TypeAlias = Awaitable[Value] | Value
+type AsyncOutcome[Value] = Awaitable[Value] | Value
 # These come only where the code expects them. Any other exception may come from a signal handler, at any line.
 EXPECTED_ERRORS: Final = (EtcdError, TimeoutError, asyncio.CancelledError)
 # What a signal handler may raise in a coroutine.
@@ -246,7 +245,7 @@ def current_home() -> object:
     return os.getpid(), loop and weakref.ref(loop)  # a block that never ends must not keep its closed loop alive
 
 
-async def resolve(outcome: AsyncOutcome[Value]) -> Value:
+async def resolve[Value](outcome: AsyncOutcome[Value]) -> Value:
     """Return the result of a user's function, which may be a coroutine function."""
     return await outcome if isinstance(outcome, Awaitable) else outcome
 

@@ -8,14 +8,14 @@ from functools import partial
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import CANCELED
-from etcdkit.client.aio.runtime import AsyncFlag, AsyncOutcome, Value, current_home, resolve
+from etcdkit.client.aio.runtime import AsyncFlag, AsyncOutcome, current_home, resolve
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.failure import CLOSED_REASON
 from etcdkit.client.durations import Duration
 from etcdkit.client.errors import Closed, NotSent
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
-from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Method
 from etcdkit.client.space import Text
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 
@@ -44,7 +44,7 @@ class AsyncScope:
     def rpc(self) -> AsyncRpcClient:
         return self._client.rpc
 
-    async def call(
+    async def call[Answer: Message](
         self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
     ) -> Answer:
         endpoints = (endpoint,) if endpoint else ()
@@ -79,7 +79,7 @@ class AsyncScope:
         if self.is_closed_anywhere:
             flag.set()
 
-    async def _send(self, request: Callable[[], AsyncOutcome[Value]]) -> Value:
+    async def _send[Value](self, request: Callable[[], AsyncOutcome[Value]]) -> Value:
         try:
             # If another thread closes the client right after the check, it waits for this request.
             self._lifecycle.note_unsettled(request)

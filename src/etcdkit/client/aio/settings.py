@@ -12,7 +12,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 # sync: from inspect import iscoroutinefunction
-from typing import Generic, Self
+from typing import Self
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
@@ -22,12 +22,12 @@ from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.durations import Duration
 from etcdkit.client.errors import InvalidSettings
 from etcdkit.client.log import visible_logger
-from etcdkit.client.models import Converter, Model
+from etcdkit.client.models import Converter
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import Event, KeyValue
 
 
-class AsyncSettings(Generic[Model]):
+class AsyncSettings[Model]:
     """The keys below a prefix as an instance of a dataclass or a pydantic model, which follows them in its block.
 
     The key `config/db/port` is the field `db.port`. A list or a dictionary can be one key with JSON. Keys without a

@@ -13,7 +13,7 @@ from typing import Final
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import Compacted
 from etcdkit.client.aio.lease import AsyncLease
-from etcdkit.client.aio.runtime import AsyncOutcome, Value, resolve, sleep
+from etcdkit.client.aio.runtime import AsyncOutcome, resolve, sleep
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.deadlines import deadline_after, seconds_until
@@ -144,7 +144,7 @@ class AsyncStm:
         return not self._written
 
 
-async def run_transaction(
+async def run_transaction[Value](
     client: AsyncStore,
     work: Callable[[AsyncStm], AsyncOutcome[Value]],
     when: Condition | None,

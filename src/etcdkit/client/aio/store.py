@@ -12,7 +12,7 @@ from etcdkit.client.options import Options
 from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import Method
 from etcdkit.client.space import Space, Text
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 
@@ -26,7 +26,7 @@ class AsyncStore(Protocol):
     @property
     def rpc(self) -> AsyncRpcClient: ...
 
-    async def call(
+    async def call[Answer: Message](
         self, target: Method[Answer], request: Message, endpoint: str = ..., *, timeout: Duration | None = ...
     ) -> Answer: ...
 

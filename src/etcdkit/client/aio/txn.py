@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from etcdkit.base.display.reprs import describe
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
@@ -17,10 +15,10 @@ from etcdkit.client.rpc.request import is_read_only, range_request, txn_request
 from etcdkit.client.space import Space
 from etcdkit.pb import rpc_pb2 as rpc
 
-Part = TypeVar("Part", Condition, Operation)
 
-
-def _checked(parts: tuple[Part, ...], advice: str, *, are_conditions: bool = False) -> tuple[Part, ...]:
+def _checked[Part: (Condition, Operation)](
+    parts: tuple[Part, ...], advice: str, *, are_conditions: bool = False
+) -> tuple[Part, ...]:
     for part in parts:
         if not hasattr(part, "build") or isinstance(part, Condition) != are_conditions:
             raise TypeError(f"{advice}, not {type(part).__name__}")

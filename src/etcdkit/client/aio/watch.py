@@ -157,7 +157,7 @@ class AsyncWatch:
             raise
 
     @contextmanager
-    def _using_watcher(self) -> Generator[None, None, None]:
+    def _using_watcher(self) -> Generator[None]:
         if self._was_interrupted:
             self._replace_watcher()
         try:

@@ -148,7 +148,7 @@ class _Borrowed(io.RawIOBase):
 def _parse_line(text: str, line: int) -> dict[str, Any]:
     try:
         fields = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         fields = None
     if not isinstance(fields, dict):
         raise InvalidLine(line, 'expected one whole JSON object, such as {"key":"L2E=","value":"MQ=="}')
@@ -170,5 +170,5 @@ def _decode_field(fields: dict[str, str], name: str, line: int) -> bytes:
         raise InvalidLine(line, f'the field "{name}" is missing')
     try:
         return a2b_base64(fields[name], strict_mode=True)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise InvalidLine(line, f'the field "{name}" is not base64') from None

@@ -13,7 +13,7 @@ from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, Compacted, EtcdError
 from etcdkit.client.keys.ranges import RangeEnds, is_before
-from etcdkit.client.keys.reader import Item, KeyReader, is_too_large
+from etcdkit.client.keys.reader import KeyReader, is_too_large
 from etcdkit.client.rpc.request import ZERO_BYTE, range_request
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
@@ -29,7 +29,7 @@ RANGE_KEYS_MAX: Final = 4096
 PARTS_PER_RANGE: Final = 6
 
 
-class PrefixReader(KeyReader[Item]):
+class PrefixReader[Item](KeyReader[Item]):
     """The position in a prefix, and the size of the next page."""
 
     keys_only = False

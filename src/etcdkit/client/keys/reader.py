@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import Generic, TypeVar
 
 from etcdkit.base.errors import EtcdError, RequestTooLarge
 from etcdkit.pb import rpc_pb2 as rpc
 
-Item = TypeVar("Item")
 
-
-class KeyReader(ABC, Generic[Item]):
+class KeyReader[Item](ABC):
     """Chooses each request from the responses so far."""
 
     is_done = False

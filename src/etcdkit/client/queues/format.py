@@ -91,7 +91,7 @@ def decode(key: bytes, stored: bytes) -> tuple[Header, bytes]:
     line, _, value = stored.partition(b"\n")
     try:
         return Header(**{name: field for name, field in json.loads(line).items() if name in Header._fields}), value
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         return PLAIN, stored
 
 

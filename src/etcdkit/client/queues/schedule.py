@@ -153,5 +153,5 @@ def decode_cursor(key: bytes, stored: bytes) -> Cursor:
 
     try:
         return Cursor(**{name: field for name, field in json.loads(stored).items() if name in Cursor._fields})
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         raise ValueError(f"{key!r} is not the cursor of a schedule: delete it, or choose another name") from None

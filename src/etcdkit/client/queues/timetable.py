@@ -91,7 +91,7 @@ def make_timetable(every: Duration | None, cron: str | None, timezone: str | tzi
 
         try:
             timezone = ZoneInfo(timezone)
-        except (ZoneInfoNotFoundError, ValueError, OSError):
+        except ZoneInfoNotFoundError, ValueError, OSError:
             raise ValueError(f"unknown timezone {timezone!r}: use a name such as 'Europe/Berlin'") from None
     if not (timezone is None or isinstance(timezone, tzinfo)):
         raise TypeError(f"timezone must be a name or a tzinfo, not {type(timezone).__name__}")

@@ -164,7 +164,7 @@ class AsyncPool:
         self._dialing = dialing
         self._connections: list[AsyncConnection | None] = [None] * len(health.endpoints)
         self._watchers: WeakSet[Closable] = WeakSet()
-        self._finalizer: AsyncGenerator[None, None] | None = None
+        self._finalizer: AsyncGenerator[None] | None = None
         self._waits: set[asyncio.Timeout] = set()
         self.is_over = False
         self.authenticating = asyncio.Lock()
@@ -232,7 +232,7 @@ class AsyncPool:
             await finalizer.aclose()
 
     @asynccontextmanager
-    async def _until_closed(self, seconds: float | None) -> AsyncGenerator[None, None]:
+    async def _until_closed(self, seconds: float | None) -> AsyncGenerator[None]:
         """End the block after that time, or at `close`."""
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds) as wait:
@@ -255,7 +255,7 @@ class AsyncPool:
         return connection
 
 
-async def _drop_with_loop(connections: list[AsyncConnection | None]) -> AsyncGenerator[None, None]:
+async def _drop_with_loop(connections: list[AsyncConnection | None]) -> AsyncGenerator[None]:
     """Drop the connections of a client that was not closed. A loop has no hook for its end, but it closes the
     asynchronous generators that have started in it (`shutdown_asyncgens`), and those that are garbage."""
     pid = os.getpid()

@@ -39,7 +39,7 @@ from etcdkit.client.rpc import errors, method
 from etcdkit.client.rpc.dialing import ANSWER_SECONDS, DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.health import Health
-from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Method
 from etcdkit.client.rpc.pool import CANCELLATION, Connection, Pool
 from etcdkit.client.rpc.request import is_read_only
 from etcdkit.client.rpc.rotation import Setbacks
@@ -145,7 +145,9 @@ class Caller:
     def _add_services(self) -> None:
         """For the subclass, so that it need not repeat the arguments above."""
 
-    def call(self, target: Method[Answer], request: Message, timeout: float | None = USE_DEFAULT) -> Answer:
+    def call[Answer: Message](
+        self, target: Method[Answer], request: Message, timeout: float | None = USE_DEFAULT
+    ) -> Answer:
         """Make one unary call, and repeat it if that is safe. `timeout` in seconds covers all attempts."""
         body = request.SerializeToString()
         endpoints = len(self.health.endpoints)
@@ -213,7 +215,7 @@ class Caller:
 
     def read_stream(
         self, path: bytes, request: Message, *, needs_leader: bool = True, deadline: float | None = None
-    ) -> Generator[bytes, None]:
+    ) -> Generator[bytes]:
         """Send one request on a new stream, and yield the messages of the answer. Closing it ends the call. `deadline`:
         until then a member must be reached. Until the first message, a failure is a reason to ask the other members."""
         attempts = Attempts(READ, len(self.endpoints), deadline, can_log_in=self.has_user, limit=len(self.endpoints))
@@ -313,7 +315,7 @@ class Caller:
             self._note_failure(connection, error)
             self._login.note_failure(token, classify(error), monotonic())
 
-    def _attempt(self, target: Method[Answer], body: bytes, attempts: Attempts) -> bytes:
+    def _attempt[Answer: Message](self, target: Method[Answer], body: bytes, attempts: Attempts) -> bytes:
         deadline, pool = attempts.deadline, self._pool
         if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
             text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"

@@ -5,14 +5,12 @@
 
 from __future__ import annotations
 
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from google.protobuf.message import Message
 
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.rpc_table import HEDGE, ONCE, PAGE_BYTES_FIELD, READ, RPC_BY_NAME
-
-Answer = TypeVar("Answer", bound=Message)
 
 # The default for timeouts: the client's own timeout (None means: wait for ever).
 USE_DEFAULT: Final = -1.0
@@ -24,7 +22,7 @@ _PROPOSALS: Final = {
 }
 
 
-class Method(Generic[Answer]):
+class Method[Answer: Message]:
     """One unary method."""
 
     __slots__ = ("path", "answer", "repeatable", "is_hedged", "needs_leader", "metadata")
@@ -44,7 +42,7 @@ class Method(Generic[Answer]):
         return self.needs_leader or not self.repeatable
 
 
-def method_of(name: str, answer: type[Answer]) -> Method[Answer]:
+def method_of[Answer: Message](name: str, answer: type[Answer]) -> Method[Answer]:
     spec = RPC_BY_NAME[name]
     return Method(spec.path, answer, repeatable=spec.retry != ONCE, is_hedged=spec.retry == HEDGE)
 

@@ -5,15 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from time import monotonic
-from typing import TypeVar
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.attempts import ONCE, Attempts
 
-Result = TypeVar("Result")
 
-
-async def wait_admitted(send: Callable[[], Awaitable[Result]], seconds: float) -> Result:
+async def wait_admitted[Result](send: Callable[[], Awaitable[Result]], seconds: float) -> Result:
     """Return the answer of `send`. Raise its errors; "too many requests" only after `seconds`."""
     attempts = Attempts(ONCE, 1, None, can_log_in=False)
     attempts.wait_for_limits(seconds, monotonic())

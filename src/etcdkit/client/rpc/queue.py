@@ -33,7 +33,7 @@ from google.protobuf.message import Message
 from etcdkit.base.errors import UNKNOWN, EtcdError
 from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import Method
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
@@ -56,7 +56,7 @@ class Watch(Protocol):
 class Calls(Protocol):
     """The calls that a queue makes: an AsyncClient, or calls inside a member."""
 
-    async def call(self, target: Method[Answer], request: Message) -> Answer:
+    async def call[Answer: Message](self, target: Method[Answer], request: Message) -> Answer:
         """Make one call. Raise EtcdError."""
 
     def watch(self, request: rpc.WatchCreateRequest) -> Watch: ...
@@ -136,7 +136,7 @@ class Queue:
                     break
                 has_waited = True
                 await self._wait_deleted(ahead[0].key, found.header.revision + 1)
-        except (asyncio.CancelledError, TimeoutError, EtcdError):
+        except asyncio.CancelledError, TimeoutError, EtcdError:
             await self.abandon(place)
             raise
         if [kv.key for kv in found.kvs] != [place.key]:
@@ -188,7 +188,7 @@ class Queue:
         )
         return await self._calls.call(method.KV_RANGE, request)
 
-    async def observe(self) -> AsyncGenerator[rpc.RangeResponse, None]:
+    async def observe(self) -> AsyncGenerator[rpc.RangeResponse]:
         """Yield the first key, and again whenever it gets a new value or another key is the first. Raise EtcdError.
 
         Use it with `contextlib.aclosing`, so that its watch ends with the block.
@@ -228,9 +228,7 @@ class Queue:
                 return True
         return False
 
-    async def _events(
-        self, request: rpc.WatchCreateRequest
-    ) -> AsyncGenerator[tuple[rpc.ResponseHeader, kv_pb2.Event], None]:
+    async def _events(self, request: rpc.WatchCreateRequest) -> AsyncGenerator[tuple[rpc.ResponseHeader, kv_pb2.Event]]:
         """Yield the events of a watch. They end if their history was compacted: then the queue must be read again."""
         watch = self._calls.watch(request)
         try:

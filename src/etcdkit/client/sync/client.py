@@ -25,12 +25,11 @@ from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.keys.folders import FolderReader
-from etcdkit.client.models import Model
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import Default, Options, make_options
 from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.sync.auth import Auth
@@ -47,7 +46,7 @@ from etcdkit.client.sync.maintenance import Maintenance
 from etcdkit.client.sync.mirror import Mirror
 from etcdkit.client.sync.pages import PAGE_KEYS, read_pages, read_prefix
 from etcdkit.client.sync.registration import Registration
-from etcdkit.client.sync.runtime import Connections, Outcome, Value, current_caller
+from etcdkit.client.sync.runtime import Connections, Outcome, current_caller
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.semaphore import Semaphore
 from etcdkit.client.sync.settings import Settings
@@ -371,7 +370,7 @@ class Client:
         """
         return update_key(Scope(self), key, change, when, timeout)
 
-    def transact(
+    def transact[Value](
         self,
         work: Callable[[Stm], Outcome[Value]],
         *,
@@ -588,7 +587,7 @@ class Client:
         """
         return Mirror(self, prefix, on_change)
 
-    def settings(
+    def settings[Model](
         self, model: type[Model], prefix: Text, *, on_change: Callable[[Model], object] | None = None
     ) -> Settings[Model]:
         """Return the keys below `prefix` as a dataclass or a pydantic model, which is kept current in its block.
@@ -629,7 +628,7 @@ class Client:
         """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
         return self._connections.current(is_exposed=True)
 
-    def call(
+    def call[Answer: Message](
         self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
     ) -> Answer:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.

@@ -20,7 +20,7 @@ from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.lease import RETRY_SECONDS
 from etcdkit.client.sync.lock import Lock
 from etcdkit.client.sync.places import follow_first, read_places
-from etcdkit.client.sync.runtime import Flag, Value, cancel_when, resolve
+from etcdkit.client.sync.runtime import Flag, cancel_when, resolve
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
@@ -97,7 +97,7 @@ class Election:
         """
         return Leadership(self._client, self._name, ttl, timeout, value)
 
-    def run(self, value: Text, work: Callable[[Leadership], Value], *, ttl: Ttl = 10) -> Value:
+    def run[Value](self, value: Text, work: Callable[[Leadership], Value], *, ttl: Ttl = 10) -> Value:
         """Campaign, call `work` as the leader, and return its result. After a loss, campaign and call it again.
 
         ```python
@@ -167,7 +167,7 @@ class Election:
                 if leader is not None:
                     yield leader
 
-    def follow(self) -> Generator[KeyValue | None, None]:
+    def follow(self) -> Generator[KeyValue | None]:
         """Yield what `leader` would return, and again after each change.
 
         ```python

@@ -10,15 +10,13 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from etcdkit.client.sync.lifecycle import Lifecycle
 from etcdkit.client.sync.runtime import Background, Flag, Outcome, resolve
 
-AnyClient = TypeVar("AnyClient")
 
-
-class Keeper(Generic[AnyClient]):
+class Keeper[AnyClient]:
     """For one holder, from now on. A thin client has neither a lifecycle nor a spare."""
 
     def __init__(self, client: AnyClient) -> None:

@@ -11,9 +11,9 @@ from google.protobuf.message import Message
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.keys.history import HistoryEnd, VersionReader
-from etcdkit.client.keys.reader import Item, KeyReader
+from etcdkit.client.keys.reader import KeyReader
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import Method
 from etcdkit.client.space import Space
 from etcdkit.client.values import KeyValue
 
@@ -21,10 +21,10 @@ from etcdkit.client.values import KeyValue
 class SendRequest(Protocol):
     """The `call` of a client, or of the dashboard."""
 
-    def __call__(self, target: Method[Answer], request: Message, /) -> Answer: ...
+    def __call__[Answer: Message](self, target: Method[Answer], request: Message, /) -> Answer: ...
 
 
-def read_parts(send: SendRequest, reader: KeyReader[Item]) -> Generator[list[Item], None]:
+def read_parts[Item](send: SendRequest, reader: KeyReader[Item]) -> Generator[list[Item]]:
     """Yield what each response adds to the result; no part is empty. Raise EtcdError."""
     while not reader.is_done:
         try:

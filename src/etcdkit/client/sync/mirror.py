@@ -337,7 +337,7 @@ class Mirror(Mapping[str, KeyValue]):
                     watcher = self._open_watch()
                     if refusal is not None:
                         raise refusal
-                except (Compacted, FutureRev, _OtherHistory):
+                except Compacted, FutureRev, _OtherHistory:
                     is_outdated = True
                 except EtcdError as error:
                     if not (stopping.is_set() or watcher.is_closed or self._scope.is_closed):

@@ -129,7 +129,7 @@ class Place(Hold):
             wait.next_change()
 
 
-def follow_first(client: Store, prefix: bytes) -> Generator[KeyValue | None, None]:
+def follow_first(client: Store, prefix: bytes) -> Generator[KeyValue | None]:
     """Yield the first place, or None, and again after each change. The same may come twice in a row."""
     shown_prefix = prefix[len(client.space.namespace) :]
     with closing(Wait(client)) as wait:

@@ -15,7 +15,7 @@ from contextvars import ContextVar
 from functools import partial
 from math import inf
 from time import monotonic
-from typing import Annotated, BinaryIO, Final, TypeVar
+from typing import Annotated, BinaryIO, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.host.forks import in_this_process, park_if_inherited
@@ -30,9 +30,8 @@ EXPECTED_ERRORS: Final = (EtcdError, TimeoutError)
 # What a signal handler may raise.
 INTERRUPTS: Final = BaseException
 
-Value = TypeVar("Value")
 # What a user's function returns.
-Outcome = Annotated[Value, "never awaitable"]
+type Outcome[Value] = Annotated[Value, "never awaitable"]
 _CALLER: ContextVar[tuple[threading.Thread, object]] = ContextVar("caller")
 
 
@@ -181,7 +180,7 @@ def current_home() -> object:
     return os.getpid()
 
 
-def resolve(outcome: Outcome[Value]) -> Value:
+def resolve[Value](outcome: Outcome[Value]) -> Value:
     """Return the result of a user's function."""
     if isinstance(outcome, Coroutine):
         outcome.close()

@@ -13,10 +13,10 @@ from etcdkit.client.core.failure import CLOSED_REASON
 from etcdkit.client.durations import Duration
 from etcdkit.client.errors import Closed, NotSent
 from etcdkit.client.rpc.client import RpcClient
-from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Method
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.space import Text
-from etcdkit.client.sync.runtime import Flag, Outcome, Value, current_home, resolve
+from etcdkit.client.sync.runtime import Flag, Outcome, current_home, resolve
 from etcdkit.client.sync.store import Store
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 
@@ -45,7 +45,7 @@ class Scope:
     def rpc(self) -> RpcClient:
         return self._client.rpc
 
-    def call(
+    def call[Answer: Message](
         self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
     ) -> Answer:
         endpoints = (endpoint,) if endpoint else ()
@@ -80,7 +80,7 @@ class Scope:
         if self.is_closed_anywhere:
             flag.set()
 
-    def _send(self, request: Callable[[], Outcome[Value]]) -> Value:
+    def _send[Value](self, request: Callable[[], Outcome[Value]]) -> Value:
         try:
             # If another thread closes the client right after the check, it waits for this request.
             self._lifecycle.note_unsettled(request)

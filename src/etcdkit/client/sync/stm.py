@@ -21,7 +21,7 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.lease import Lease
-from etcdkit.client.sync.runtime import Outcome, Value, resolve, sleep
+from etcdkit.client.sync.runtime import Outcome, resolve, sleep
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.txn import Txn
 from etcdkit.client.values import KeyValue
@@ -145,7 +145,7 @@ class Stm:
         return not self._written
 
 
-def run_transaction(
+def run_transaction[Value](
     client: Store,
     work: Callable[[Stm], Outcome[Value]],
     when: Condition | None,

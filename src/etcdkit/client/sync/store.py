@@ -11,7 +11,7 @@ from etcdkit.client.durations import Duration
 from etcdkit.client.options import Options
 from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc.client import RpcClient
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import Method
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.space import Space, Text
 from etcdkit.client.sync.lifecycle import Lifecycle
@@ -27,7 +27,7 @@ class Store(Protocol):
     @property
     def rpc(self) -> RpcClient: ...
 
-    def call(
+    def call[Answer: Message](
         self, target: Method[Answer], request: Message, endpoint: str = ..., *, timeout: Duration | None = ...
     ) -> Answer: ...
 

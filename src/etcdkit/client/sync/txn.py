@@ -3,8 +3,6 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from etcdkit.base.display.reprs import describe
 from etcdkit.client.durations import Duration
 from etcdkit.client.operations import Condition, Operation, TxnResult
@@ -18,10 +16,10 @@ from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.pb import rpc_pb2 as rpc
 
-Part = TypeVar("Part", Condition, Operation)
 
-
-def _checked(parts: tuple[Part, ...], advice: str, *, are_conditions: bool = False) -> tuple[Part, ...]:
+def _checked[Part: (Condition, Operation)](
+    parts: tuple[Part, ...], advice: str, *, are_conditions: bool = False
+) -> tuple[Part, ...]:
     for part in parts:
         if not hasattr(part, "build") or isinstance(part, Condition) != are_conditions:
             raise TypeError(f"{advice}, not {type(part).__name__}")

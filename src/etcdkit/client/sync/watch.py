@@ -156,7 +156,7 @@ class Watch:
             raise
 
     @contextmanager
-    def _using_watcher(self) -> Generator[None, None, None]:
+    def _using_watcher(self) -> Generator[None]:
         if self._was_interrupted:
             self._replace_watcher()
         try:

@@ -50,7 +50,7 @@ class UsageScan:
         self.done = 0
         self.total = 0
 
-    async def run(self, within: Sequence[KeyRange] = ALL_KEYS) -> AsyncGenerator[None, None]:
+    async def run(self, within: Sequence[KeyRange] = ALL_KEYS) -> AsyncGenerator[None]:
         """Fill the tally with its keys that lie in one of the sorted ranges; yield after each page. Raise EtcdError."""
         ranges = _cut(within, self._tally.prefix)
         try:

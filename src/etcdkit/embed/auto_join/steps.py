@@ -6,7 +6,7 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from math import inf
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from etcdkit.base.log import log_warn
 from etcdkit.server.bootstrap.join_cluster import RemoteCluster
@@ -18,8 +18,6 @@ RETRY_SECONDS_MAX: Final = 3.0
 RETRY_GROWTH: Final = 1.2
 # The same reason for waiting is logged again after this time.
 REMIND_SECONDS: Final = 30.0
-
-ResultT = TypeVar("ResultT")
 
 
 class ClusterClient(Protocol):
@@ -40,7 +38,7 @@ class MustWait(Exception):
     """A step is not possible now. `str()` says why, for the operator."""
 
 
-async def repeat(
+async def repeat[ResultT](
     step: Callable[[], Awaitable[ResultT]],
     log: logging.Logger,
     text: str = "auto-join: waiting",

@@ -86,7 +86,7 @@ async def ask_peer(url: str, ask: Ask) -> PeerReply:
         )
     except OSError as error:
         return NoReply(str(error) or "no answer in time")
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError:
         return NoReply("the answer is not that of a member")
 
 

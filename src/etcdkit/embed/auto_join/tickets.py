@@ -66,9 +66,9 @@ class TicketFile:
                 int(record.get("cluster_id", "0"), 16),
                 str(record.get("former_cluster", "")),
             )
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return Tickets()
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             raise StorageError(
                 f"{self._path} is corrupt, so this member does not know whether it has bootstrapped a second cluster. "
                 "If its log has never said so, delete the file"

@@ -151,7 +151,7 @@ class Founder:
             members, cluster_id = read_members(answer.body), int(answer.headers[CLUSTER_ID_HEADER], 16)
         except OSError as error:
             return _Reply(peer=peer, error=f"{url}: {str(error) or 'no answer in time'}")
-        except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        except ValueError, KeyError, TypeError, AttributeError, RecursionError:
             return _Reply(peer=peer, error=f"{url}: the answer is not that of a member")
         if not members:
             return _Reply(peer=peer, error=f"{url}: it has joined a cluster, and has no log entries yet")

@@ -257,7 +257,7 @@ def _judge(answer: HttpAnswer) -> HttpAnswer:
         fields = [record.get(name, "") for name in ("message", "cause")]
         try:
             code, index = int(record.get("errorCode", 0)), int(record.get("index", 0))
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise Refused(BAD_ENDPOINT) from None
         raise RegistryError(code, str(fields[0]), str(fields[1]), index)
     if not isinstance(record.get("node"), dict):
@@ -296,5 +296,5 @@ def _read_node(record: Any, index_name: str) -> RegistryNode:
         return RegistryNode(
             key=str(record["key"]), value=str(record.get("value", "")), created_index=int(record[index_name])
         )
-    except (KeyError, TypeError, ValueError, AttributeError):
+    except KeyError, TypeError, ValueError, AttributeError:
         raise Refused(BAD_ENDPOINT) from None

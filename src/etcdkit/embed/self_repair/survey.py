@@ -146,7 +146,7 @@ def parse_status(body: bytes) -> Status:
     try:
         record = json.loads(body)
         status = Status(**{field.name: record[field.name] for field in fields(Status) if field.name in record})
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         status = None
     if status is None or not all(isinstance(value, int) for value in asdict(status).values()):
         raise ValueError("its answer is not that of a member")

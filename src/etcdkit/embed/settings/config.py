@@ -259,7 +259,7 @@ class Config(ServerSettings):
         """Whether the member has started before: then its WAL has its identity, and the initial-* flags are ignored."""
         try:
             return any(name.endswith(".wal") for name in os.listdir(self.wal_path))
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return False
 
     @property

@@ -146,5 +146,5 @@ async def _resolve(host: str, complaint: str) -> list[str]:
         raise WrongAddress(complaint)
     try:
         return await resolve(host)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         raise WrongAddress(complaint) from None

@@ -129,6 +129,6 @@ async def _find_watch_fault(client: AsyncRpcClient) -> str:
         request = rpc.WatchRequest(create_request=watch_request(KEY))
         async with asyncio.timeout(WATCH_SECONDS_MAX), aclosing(client.read_stream(WATCH_PATH, request)) as messages:
             await anext(messages, None)
-    except (TimeoutError, EtcdError):
+    except TimeoutError, EtcdError:
         return "WATCH TIMEOUT"
     return ""

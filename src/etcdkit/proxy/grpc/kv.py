@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final, TypeVar
+from typing import Final
 
 from google.protobuf.message import DecodeError, Message
 
@@ -16,13 +16,11 @@ from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.transport.grpc.call import Call
 
-MessageT = TypeVar("MessageT", bound=Message)
-
 # A transaction with more operations empties the cache. Members take 128 in each branch by default.
 INSPECTED_OPS_MAX: Final = 256
 
 
-def parse(kind: type[MessageT], message: bytes) -> MessageT:
+def parse[MessageT: Message](kind: type[MessageT], message: bytes) -> MessageT:
     """Return the parsed message. Raise EtcdError with a member's text."""
     try:
         return kind.FromString(message)

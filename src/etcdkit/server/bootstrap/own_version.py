@@ -14,7 +14,6 @@ operator can no longer simply go back to the etcd that wrote it.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TypeVar
 
 from etcdkit.base.behavior import AUTO
 from etcdkit.server.bootstrap.recover import Recovered
@@ -28,10 +27,10 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema import buckets, records
 
-Settings = TypeVar("Settings", bound=ServerSettings)
 
-
-def settle_version(settings: Settings, recovered: Recovered, backend: BucketStore) -> Settings:
+def settle_version[Settings: ServerSettings](
+    settings: Settings, recovered: Recovered, backend: BucketStore
+) -> Settings:
     """Return the settings with a version instead of `auto`. Raise StorageError, with nothing changed."""
     version = read_cluster_version(backend) or recovered.v2store.find_value(VERSION_PATH) or ""
     target = read_downgrade(backend)

@@ -135,7 +135,7 @@ class RecordFile:
         """Return all fields, also the unknown ones; none if there is no file."""
         try:
             return _parse(self.path.read_bytes())
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return {}
         except (OSError, ValueError, TypeError) as error:
             raise StorageError(

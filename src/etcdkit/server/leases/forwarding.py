@@ -18,7 +18,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from google.protobuf.message import DecodeError
 
@@ -37,8 +37,6 @@ RETRY_SECONDS: Final = 0.05
 ANSWER_BYTES_MAX: Final = 100 * 1024 * 1024
 # Single requests in flight; more wait here. Each takes a connection and less than a millisecond of the leader.
 REQUESTS_AT_ONCE_MAX: Final = 64
-
-T = TypeVar("T")
 
 
 class LeaderIsHere(Exception):
@@ -113,7 +111,7 @@ class LeaseForwarding:
 
         return await self._ask_in_turn(LEASES_INTERNAL_PATH, wrapped.SerializeToString(), read, deadline)
 
-    async def _ask_in_turn(
+    async def _ask_in_turn[T](
         self, path: str, body: bytes, read: Callable[[bytes], T | None], deadline: float | None
     ) -> T:
         if deadline is None:
@@ -121,7 +119,7 @@ class LeaseForwarding:
         async with self._slots:
             return await self._ask(path, body, read, deadline)
 
-    async def _ask(self, path: str, body: bytes, read: Callable[[bytes], T | None], deadline: float) -> T:
+    async def _ask[T](self, path: str, body: bytes, read: Callable[[bytes], T | None], deadline: float) -> T:
         async def send(url: str) -> T | None:
             return await self._try(url + path, body, read, max(0.0, deadline - self._clock()))
 
@@ -139,7 +137,9 @@ class LeaseForwarding:
                 await asyncio.sleep(RETRY_SECONDS)
         raise error
 
-    async def _try(self, url: str, body: bytes, read: Callable[[bytes], T | None], timeout_seconds: float) -> T | None:
+    async def _try[T](
+        self, url: str, body: bytes, read: Callable[[bytes], T | None], timeout_seconds: float
+    ) -> T | None:
         """Send the request once. Return None if it may succeed at another attempt."""
         try:
             answer = await self._fetch(

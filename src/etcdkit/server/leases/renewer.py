@@ -15,7 +15,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from etcdkit.base.errors import EtcdError, LeaderChanged
 from etcdkit.base.loop.tasks import TaskOwner
@@ -33,8 +33,6 @@ TURNS_MAX: Final = 3
 BATCH_WAIT_SECONDS_MAX: Final = 0.5
 # How long a periodic keep-alive waits for others. Clients renew with two thirds of the TTL left: over a second.
 GATHER_SECONDS: Final = 0.05
-
-T = TypeVar("T")
 
 
 class _KeepAlive(NamedTuple):
@@ -106,7 +104,7 @@ class ForwardingRenewer:
         del self._unsent[:BATCH_LEASES_MAX]
         try:
             ttls = await self._forwarding.renew_batch([each.lease_id for each in batch])
-        except (BatchesUnknown, LeaderIsHere):
+        except BatchesUnknown, LeaderIsHere:
             ttls = [NOT_RENEWED] * len(batch)
         for (lease_id, answer), ttl in zip(batch, ttls, strict=True):
             self._answer_or_go_on(lease_id, answer, ttl)
@@ -129,7 +127,7 @@ class ForwardingRenewer:
             partial(self._primary.time_to_live, request), partial(self._forwarding.time_to_live, request)
         )
 
-    async def _wherever(self, here: Callable[[], Awaitable[T]], there: Callable[[float], Awaitable[T]]) -> T:
+    async def _wherever[T](self, here: Callable[[], Awaitable[T]], there: Callable[[float], Awaitable[T]]) -> T:
         # The time spent as the leader counts: a client may wait for the error before it tries another member.
         deadline = self._forwarding.make_deadline()
         for _ in range(TURNS_MAX):

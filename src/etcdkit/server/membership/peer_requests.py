@@ -110,7 +110,7 @@ class PeerVersions:
                 f"{url}/version", timeout_seconds=self._timeout_seconds, body_bytes_max=ANSWER_BYTES_MAX
             )
             version = _object_of(answer.body).get(self._name) if answer.status == 200 else None
-        except (OSError, PeerFailed):
+        except OSError, PeerFailed:
             return None
         return version if isinstance(version, str) else None
 
@@ -222,7 +222,7 @@ class PromotionForwarding:
             for url in urls:
                 try:
                     return await self._ask(f"{url}/members/promote/{member_id}", headers, max(0.0, left), dial_seconds)
-                except (OSError, PeerFailed):
+                except OSError, PeerFailed:
                     left = deadline - self._clock()
             await asyncio.sleep(RETRY_SECONDS)
         raise error

@@ -88,7 +88,7 @@ class QuorumProbe:
         try:
             async with asyncio.timeout(self._round_trip_seconds_max):
                 await self._wait_quorum()
-        except (EtcdError, TimeoutError):
+        except EtcdError, TimeoutError:
             return False
         return True
 

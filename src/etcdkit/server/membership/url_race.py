@@ -6,15 +6,13 @@ Whole requests race, not only their connections: a network may begin to drop the
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.race import STAGGER_SECONDS
 
 # The lead of the URL that answered last. With the usual stagger, a busy member would get each request twice.
 HEAD_START_SECONDS: Final = 1.0
-
-T = TypeVar("T")
 
 
 class UrlRace:
@@ -23,7 +21,7 @@ class UrlRace:
     def __init__(self) -> None:
         self._last_winner = ""
 
-    async def ask(self, urls: Sequence[str], send: Callable[[str], Awaitable[T | None]]) -> T | None:
+    async def ask[T](self, urls: Sequence[str], send: Callable[[str], Awaitable[T | None]]) -> T | None:
         """Return the first result of `send` that is not None. An exception is an answer, too, and is raised."""
         if len(urls) == 1:
             return await send(urls[0])

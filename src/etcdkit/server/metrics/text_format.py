@@ -64,7 +64,7 @@ def build_family(name: str, kind: Kind, help_text: str, value: MetricValue, labe
         if isinstance(child, Histogram):
             totals = list(accumulate(child.counts))
             heads = _histogram_heads(name, label_names, labels, child.bounds)
-            lines += map(add, heads, map(format_float, (*totals, child.sum, totals[-1])))
+            lines += map(add, heads, map(format_float, (*totals, child.sum, totals[-1])), strict=True)
         else:
             lines.append(_cached_head(name, label_names, labels) + format_float(child))
     return _join_family(name, kind, help_text, lines)

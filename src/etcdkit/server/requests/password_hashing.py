@@ -17,7 +17,7 @@ import logging
 import re
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdkit.base.errors import EtcdError, Stopped
 from etcdkit.base.log import log_warn
@@ -34,8 +34,6 @@ PASSWORD_BYTES_MAX: Final = 72
 THREADS: Final = 2
 # Version, cost, salt and hash. Stricter than the library, which also accepts other forms of a cost, such as +31.
 HASH: Final = re.compile(rb"\$2[abxy]\$([0-9]{2})\$[./A-Za-z0-9]{53}")
-
-T = TypeVar("T")
 
 
 class PasswordTooLong(EtcdError):
@@ -90,7 +88,7 @@ class PasswordHasher:
             self._comparisons[key].add_done_callback(lambda _: self._comparisons.pop(key))
         return await asyncio.shield(self._comparisons[key])
 
-    def _start(self, caller: Caller | None, work: Callable[[], T]) -> asyncio.Future[T]:
+    def _start[T](self, caller: Caller | None, work: Callable[[], T]) -> asyncio.Future[T]:
         if self._is_closed:
             raise Stopped
         if self._pool is None:

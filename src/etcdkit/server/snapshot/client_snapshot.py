@@ -51,7 +51,7 @@ class ClientSnapshot:
                 await wait_for_turn("snapshots")
             self._trailer, self._moment = encode_trailer(self._moment.data()), None
 
-    async def read_blobs(self) -> AsyncGenerator[bytes, None]:
+    async def read_blobs(self) -> AsyncGenerator[bytes]:
         """Yield `size` bytes. Raise OSError."""
         for start in range(0, self.size, SNAPSHOT_BLOB_BYTES):
             if start and start % TURN_BYTES == 0:

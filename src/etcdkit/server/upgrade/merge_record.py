@@ -55,5 +55,5 @@ def _read_details(data_dir: DataDir) -> dict[str, Any]:
     try:
         details = {**json.loads(_details_path(data_dir).read_bytes())}
         return take_fields(details, _DETAILS) if details.get("version") == 1 else {}
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return {}

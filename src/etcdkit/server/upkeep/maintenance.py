@@ -207,7 +207,7 @@ class Maintenance:
         log_warn(self._log, "the snapshot lacks the v2 keys and users, which need a password; enable v3 authentication")
         return False
 
-    async def _export(self) -> AsyncGenerator[rpc_pb2.SnapshotResponse, None]:
+    async def _export(self) -> AsyncGenerator[rpc_pb2.SnapshotResponse]:
         """Pass on what a child process writes. A file in between would delay the syncs of the log."""
         started = self._loop.time()
         version = self._membership.storage_version

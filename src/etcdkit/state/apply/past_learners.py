@@ -109,7 +109,7 @@ def _role_after(addition: _Request, requests: list[_Request]) -> MemberRole:
 def _promotes(change: raft_pb2.ConfChange) -> bool:
     try:
         return change.type == raft_pb2.ConfChangeAddNode and is_promotion(change.context)
-    except (ValueError, AttributeError):  # the replay reports an unreadable entry
+    except ValueError, AttributeError:  # the replay reports an unreadable entry
         return False
 
 

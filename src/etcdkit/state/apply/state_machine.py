@@ -35,7 +35,7 @@ class Preloaded:
         attachments = ((lease_id, key) for shard in self.history.lease_of for key, lease_id in shard.items())
         attach_all(self.leases, attachments, is_on_thread=True)
 
-    def free_steps(self) -> Generator[None, None, None]:
+    def free_steps(self) -> Generator[None]:
         """Free the memory, yielding between slices."""
         yield from free_steps(self.leases)
         for shard in filter(None, self.history.lease_of):

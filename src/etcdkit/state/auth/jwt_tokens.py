@@ -149,7 +149,7 @@ class JwtTokens:
     def _remember(self, token: bytes, username: str, revision: float, claims: dict[str, Any]) -> _Verified | None:
         try:
             auth_info = AuthInfo(username.encode(), max(0, int(revision)))
-        except (ValueError, OverflowError):  # a lone surrogate; an infinite revision
+        except ValueError, OverflowError:  # a lone surrogate; an infinite revision
             return None
         if len(self._verified) >= VERIFIED_MAX:
             self._verified.clear()

@@ -9,11 +9,10 @@ than to send them piece by piece, mostly because the system must provide fresh m
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import Final, TypeVar
+from typing import Final
 
-Result = TypeVar("Result")
 # Work that yields between its slices.
-Steps = Generator[None, None, Result]
+type Steps[Result] = Generator[None, None, Result]
 # A serialized response without its header: whole, or in pieces.
 Content = bytes | list[bytes]
 
@@ -81,7 +80,7 @@ def join(content: Content) -> bytes:
     return content if isinstance(content, bytes) else b"".join(content)
 
 
-def run_steps(steps: Steps[Result]) -> Result:
+def run_steps[Result](steps: Steps[Result]) -> Result:
     """Run a sliced job to its end at once, and return its result."""
     while True:
         try:

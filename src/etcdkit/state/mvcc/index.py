@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from time import sleep
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.state.mvcc import key_history
@@ -53,15 +53,14 @@ _ONLY_BYTES: Final = frozenset((bytes,))
 SHARDS: Final = 64  # a power of two
 
 Shard = dict[bytes, History]
-Value = TypeVar("Value")
 
 
-def make_shards() -> list[dict[bytes, Value]]:
+def make_shards[Value]() -> list[dict[bytes, Value]]:
     """Return the empty parts of a large mapping by key."""
     return [{} for _ in range(SHARDS)]
 
 
-def shard_of(shards: list[dict[bytes, Value]], key: bytes) -> dict[bytes, Value]:
+def shard_of[Value](shards: list[dict[bytes, Value]], key: bytes) -> dict[bytes, Value]:
     """Return the part where a key belongs."""
     # The lowest bits choose the place within a dict: with them, keys of one shard would collide there.
     hashed: i64 = hash(key)  # as an `int`, every second hash is a long integer, which is slow in compiled code

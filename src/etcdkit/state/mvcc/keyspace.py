@@ -12,7 +12,7 @@ Rules
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdkit.base.behavior import Behavior
 from etcdkit.base.errors import Compacted
@@ -23,8 +23,6 @@ from etcdkit.state.mvcc.index import NEWEST, Index, make_shards
 from etcdkit.storage.backend.bucket_store import BucketStore
 
 NO_HOLD: Final = NEWEST
-
-Result = TypeVar("Result")
 
 
 class Keyspace:
@@ -61,7 +59,7 @@ class Keyspace:
         if revision < self.compact_revision and revision not in self.read_holds:
             raise Compacted
 
-    def hold_steps(self, begin: Callable[[], Steps[Result]], *, whole_history: bool = False) -> Steps[Result]:
+    def hold_steps[Result](self, begin: Callable[[], Steps[Result]], *, whole_history: bool = False) -> Steps[Result]:
         """Run the read that `begin` makes, and hold the current revision meanwhile, or the oldest one.
 
         A caller that gives up must close the generator: compiled by mypyc, it is not closed when it is dropped.

@@ -20,16 +20,15 @@ Rules
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from etcdkit.base.invariant import InvariantError
 
-V = TypeVar("V")
 # The end of a range without end. No key has it as upper bound: b"" sorts below all keys.
 OPEN_END: Final = b""
 
 
-class _Node(Generic[V]):
+class _Node[V]:
     __slots__ = ("start", "end", "value", "left", "right", "height", "max_end")
 
     def __init__(self, start: bytes, end: bytes, value: V) -> None:
@@ -42,7 +41,7 @@ class _Node(Generic[V]):
         self.max_end = end  # Invariant: the greatest end of this node and all below it.
 
 
-class RangeTree(Generic[V]):
+class RangeTree[V]:
     """Ranges with their values. `end` is OPEN_END for a range that never ends."""
 
     __slots__ = ("_root", "_open_starts", "_open_values", "_size")
@@ -108,7 +107,7 @@ class RangeTree(Generic[V]):
         assert len(ranges) == self._size
 
 
-def _update(node: _Node[V]) -> None:
+def _update[V](node: _Node[V]) -> None:
     left, right = node.left, node.right
     height, max_end = 0, node.end
     if left is not None:
@@ -123,11 +122,11 @@ def _update(node: _Node[V]) -> None:
     node.max_end = max_end
 
 
-def _height(node: _Node[V] | None) -> int:
+def _height[V](node: _Node[V] | None) -> int:
     return 0 if node is None else node.height
 
 
-def _rotate_right(node: _Node[V]) -> _Node[V]:
+def _rotate_right[V](node: _Node[V]) -> _Node[V]:
     pivot = node.left
     assert pivot is not None
     node.left, pivot.right = pivot.right, node
@@ -136,7 +135,7 @@ def _rotate_right(node: _Node[V]) -> _Node[V]:
     return pivot
 
 
-def _rotate_left(node: _Node[V]) -> _Node[V]:
+def _rotate_left[V](node: _Node[V]) -> _Node[V]:
     pivot = node.right
     assert pivot is not None
     node.right, pivot.left = pivot.left, node
@@ -145,7 +144,7 @@ def _rotate_left(node: _Node[V]) -> _Node[V]:
     return pivot
 
 
-def _balance(node: _Node[V]) -> _Node[V]:
+def _balance[V](node: _Node[V]) -> _Node[V]:
     lean = _height(node.left) - _height(node.right)
     if lean > 1:
         left = node.left
@@ -163,7 +162,7 @@ def _balance(node: _Node[V]) -> _Node[V]:
     return node
 
 
-def _compare(start: bytes, end: bytes, node: _Node[V]) -> int:
+def _compare[V](start: bytes, end: bytes, node: _Node[V]) -> int:
     """Return -1, 0 or 1 for a range that sorts before the node's, is equal to it, or sorts after it."""
     if start != node.start:
         return -1 if start < node.start else 1
@@ -172,7 +171,7 @@ def _compare(start: bytes, end: bytes, node: _Node[V]) -> int:
     return 0
 
 
-def _insert(node: _Node[V] | None, start: bytes, end: bytes, value: V) -> _Node[V]:
+def _insert[V](node: _Node[V] | None, start: bytes, end: bytes, value: V) -> _Node[V]:
     if node is None:
         return _Node(start, end, value)
     order = _compare(start, end, node)
@@ -185,7 +184,7 @@ def _insert(node: _Node[V] | None, start: bytes, end: bytes, value: V) -> _Node[
     return _balance(node)
 
 
-def _remove(node: _Node[V] | None, start: bytes, end: bytes) -> _Node[V] | None:
+def _remove[V](node: _Node[V] | None, start: bytes, end: bytes) -> _Node[V] | None:
     if node is None:
         raise InvariantError(f"range [{start!r}, {end!r}) is not in the tree")
     order = _compare(start, end, node)
@@ -207,7 +206,7 @@ def _remove(node: _Node[V] | None, start: bytes, end: bytes) -> _Node[V] | None:
     return _balance(node)
 
 
-def _check(node: _Node[V] | None, ranges: list[tuple[bytes, bytes]]) -> None:
+def _check[V](node: _Node[V] | None, ranges: list[tuple[bytes, bytes]]) -> None:
     if node is None:
         return
     _check(node.left, ranges)

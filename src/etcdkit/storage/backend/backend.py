@@ -244,7 +244,7 @@ class Backend(Layers):
         """Return whether all admitted deletions are on disk."""
         return self._deletions.is_committed(self._reader)
 
-    def end_deletions(self) -> Generator[None, None, None]:
+    def end_deletions(self) -> Generator[None]:
         """Return the steps that bring `size_in_use_bytes` up to date after a compaction. Begin them at once."""
         return self._deletions.end_steps(self._reader)
 
@@ -305,7 +305,7 @@ class Backend(Layers):
             raise InvariantError("hash inside of an entry")
         return HashJob(self.open_view(), consistent_index=self._index)
 
-    def start_scrub(self) -> Generator[int, None, None]:
+    def start_scrub(self) -> Generator[int]:
         """Begin to verify all that is committed. Each step yields the bytes that it read, or raises StorageError."""
         return scrub_steps(lambda: self._reader)
 

@@ -144,7 +144,7 @@ class CompactCopy:
         raise self._version.damaged("the head of a page is not valid")
 
 
-def _read_pieces(reader: BackendReader) -> Generator[bytes, None, None]:
+def _read_pieces(reader: BackendReader) -> Generator[bytes]:
     """Yield what LMDB writes. It can write only to a descriptor, and blocks meanwhile."""
     from concurrent.futures import ThreadPoolExecutor  # it imports logging, which other jobs' children do without
 

@@ -52,7 +52,7 @@ class DeletionBudget:
         self._transaction = min(self._transaction, current + self._committer.is_committing() + self._layers.is_dirty)
         return current >= self._transaction
 
-    def end_steps(self, reader: BackendReader) -> Generator[None, None, None]:
+    def end_steps(self, reader: BackendReader) -> Generator[None]:
         """Estimate the slack that the deletions have left. The next compaction begins with a new budget."""
         self._leaves_left = self._transaction = 0
         yield from reader.version.slack.measure_steps(reader.txn)

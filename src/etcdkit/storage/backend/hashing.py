@@ -45,7 +45,7 @@ class HashJob:
             self._parts.close()
             self._view.close()
 
-    def _iterate(self) -> Generator[bytes, None, None]:
+    def _iterate(self) -> Generator[bytes]:
         for bucket in buckets.ALL:
             yield buckets.NAMES[bucket]
             for items in self._view.iterate(bucket):

@@ -47,6 +47,6 @@ def fits(size: int) -> bool:
     """Return whether this process could map `size` more bytes."""
     try:
         mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS, prot=0).close()
-    except (OSError, OverflowError):
+    except OSError, OverflowError:
         return False
     return True

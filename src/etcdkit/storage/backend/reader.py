@@ -84,7 +84,7 @@ class BackendReader:
         databases.append((DATABASE, self.version.checksums_db, self._iterate_checksums()))
         return databases
 
-    def verify_steps(self, which: Iterable[Bucket] = buckets.ALL) -> Generator[bool, None, None]:
+    def verify_steps(self, which: Iterable[Bucket] = buckets.ALL) -> Generator[bool]:
         """Read whole buckets, only to find damage. Yield True after each chunk."""
         for bucket in which:
             for _ in self.iterate_stored(bucket, b"", None, CHUNK_ITEMS):

@@ -83,7 +83,7 @@ def _has_own_fields(name: bytes, kv: KeyValue) -> bool:
 def _is_downgrade(value: bytes) -> bool:
     try:
         return {"target-version", "enabled"} <= set(json.loads(value))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return False
 
 

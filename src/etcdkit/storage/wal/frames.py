@@ -99,7 +99,7 @@ def split_record(data: Readable, start: int, length: int) -> tuple[int, int, byt
         if head[position] != 0x1A:
             return _MALFORMED
         size, position = decode_varint(head, position + 1)
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return _MALFORMED
     if position + size != length:
         return _MALFORMED

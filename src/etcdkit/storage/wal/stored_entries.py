@@ -73,7 +73,7 @@ class StoredEntries(Sequence[Entry]):
         return part
 
     def __iter__(self) -> Iterator[Entry]:
-        return map(_read, self._sources, _ROW.iter_unpack(self._rows))
+        return map(_read, self._sources, _ROW.iter_unpack(self._rows), strict=True)
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Sequence) or len(self) != len(other):

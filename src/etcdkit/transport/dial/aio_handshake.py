@@ -5,17 +5,15 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from etcdkit.transport.dial.chains import verify_error
 from etcdkit.transport.dial.context import contexts_to_try
 from etcdkit.transport.dial.handshake import check_server, configured, is_wrong_issuer
 from etcdkit.transport.dial.standard_context import StandardContext
 
-ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 
-
-async def handshake(
+async def handshake[ProtocolT: asyncio.Protocol](
     connect: Callable[..., Awaitable[object]],
     factory: Callable[[], ProtocolT],
     context: ssl.SSLContext,
@@ -60,7 +58,7 @@ class _DeferredContext(StandardContext):
             return self.context.wrap_bio(*arguments, **options)
 
 
-class _Gate(asyncio.Protocol, Generic[ProtocolT]):
+class _Gate[ProtocolT: asyncio.Protocol](asyncio.Protocol):
     """Makes the caller's protocol only after the checks, so that it exchanges no data with a refused server."""
 
     def __init__(self, context: ssl.SSLContext, factory: Callable[[], ProtocolT]) -> None:

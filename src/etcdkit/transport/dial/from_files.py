@@ -7,9 +7,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence
-from typing import Generic, TypeVar
 
-ValueT = TypeVar("ValueT")
 FileState = tuple[int, int, int, int]
 
 
@@ -30,7 +28,7 @@ def find_file_state(path: str) -> FileState | None:
         return None
 
 
-class FromFiles(Generic[ValueT]):
+class FromFiles[ValueT]:
     """`warn` gets the error of `make`, once for each change."""
 
     def __init__(self, paths: Sequence[str], make: Callable[[], ValueT], warn: Callable[[Exception], None]) -> None:

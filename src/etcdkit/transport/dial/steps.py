@@ -5,9 +5,8 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable, Generator
 from selectors import EVENT_READ, EVENT_WRITE
-from typing import Final, TypeVar
+from typing import Final
 
-Result = TypeVar("Result")
 Wait = tuple[socket.socket, int]  # a socket, and the event of `selectors` that the attempt waits for
 
 # By name, because the ssl module is only loaded if TLS is used.
@@ -18,7 +17,7 @@ _EVENT_OF_ERROR: Final = {
 }
 
 
-def when_ready(sock: socket.socket, step: Callable[[], Result]) -> Generator[Wait, None, Result]:
+def when_ready[Result](sock: socket.socket, step: Callable[[], Result]) -> Generator[Wait, None, Result]:
     """Repeat a read or a TLS handshake until it needs no more waiting; return its result."""
     while True:
         try:

@@ -8,12 +8,9 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from heapq import heapify, heappop, heappush
-from typing import Generic, TypeVar
-
-Item = TypeVar("Item")
 
 
-class FairQueue(Generic[Item]):
+class FairQueue[Item]:
     """Items of many connections, each with a cost in any unit."""
 
     def __init__(self) -> None:

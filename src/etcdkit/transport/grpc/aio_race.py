@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Generic
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.transport.grpc.race import STAGGER_SECONDS, Owner
+from etcdkit.transport.grpc.race import STAGGER_SECONDS
 
 
-class AsyncRace(Generic[Owner]):
+class AsyncRace[Owner]:
     """One race."""
 
     def __init__(self, connect: Callable[[Owner], Awaitable[object]], stagger_seconds: float = STAGGER_SECONDS) -> None:

@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Generator, Iterator
 from math import inf
 from time import monotonic
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from etcdkit.transport.dial.steps import Wait
 
@@ -20,14 +20,13 @@ STAGGER_SECONDS: Final = 0.25
 # How often `check` is called while nothing happens.
 CHECK_SECONDS: Final = 0.2
 
-Owner = TypeVar("Owner")
 # It ends when it is connected, or raises OSError or UnicodeError. If it is closed before, it closes its socket.
-Steps = Generator[Wait, None, None]
+Steps = Generator[Wait]
 # The look-up of a name does not connect: it returns the attempts for its addresses, which are started next.
 Attempt = Generator[Wait, None, list[Steps] | None]
 
 
-class Race(Generic[Owner]):
+class Race[Owner]:
     """One race. Several attempts may have the same owner: the addresses of one name."""
 
     def __init__(self, seconds_each: float, stagger_seconds: float = STAGGER_SECONDS) -> None:

@@ -20,7 +20,7 @@ import base64
 from collections.abc import Callable, Mapping
 from functools import lru_cache, partial
 from http import HTTPStatus
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 from urllib.parse import SplitResult, unquote, urlsplit
 
 from etcdkit.base.go.urls import SOCKET_SCHEMES, Url, join_host_port
@@ -39,8 +39,6 @@ BODY_BYTES_MAX: Final = 1024 * 1024
 PORTS: Final = {"http": 80, "https": 443}
 # As Go's members. A request may wait for minutes, and a firewall may drop its silent connection without a word.
 KEEPALIVE_SECONDS: Final = 30
-
-ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 
 
 async def fetch(
@@ -92,7 +90,7 @@ async def fetch(
                 await connection.wait_closed()
 
 
-async def connect(
+async def connect[ProtocolT: asyncio.Protocol](
     url: Url,
     factory: Callable[[], ProtocolT],
     *,

@@ -289,7 +289,7 @@ class GuardedHttp(HttpToolsProtocol):
         else:
             self._out.close()
 
-    def data_received(self, data: bytes) -> None:
+    def data_received(self, data: bytes) -> None:  # type: ignore[override]  # asyncio passes no memoryview
         if self._plain_reply.is_open:
             self._wait_for_plain_reply(data)
             return

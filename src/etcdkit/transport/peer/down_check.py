@@ -62,7 +62,7 @@ class DownCheck:
             return True
         except FileNotFoundError:
             return url.is_socket
-        except (PeerFailure, OSError):
+        except PeerFailure, OSError:
             return False
         connection.close()
         return False

@@ -100,7 +100,7 @@ def parse_answer(body: bytes) -> float:
         date, fraction, zone = match.groups()
         whole = datetime.fromisoformat(date + ("+00:00" if zone == "Z" else zone))
         return whole.timestamp() + float(fraction or 0)
-    except (ValueError, TypeError, KeyError, RecursionError, OverflowError):
+    except ValueError, TypeError, KeyError, RecursionError, OverflowError:
         raise PeerFailure(f"the probe was answered with {body[:100]!r}") from None
 
 

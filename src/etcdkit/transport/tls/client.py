@@ -11,7 +11,7 @@ import asyncio
 import ssl
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from etcdkit.transport.dial.aio_handshake import handshake
 from etcdkit.transport.dial.chains import read_chains
@@ -21,8 +21,6 @@ from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.tls.connection import DialedConnection, TlsConnection
 from etcdkit.transport.tls.credentials import Credentials, TlsFilesError
 from etcdkit.transport.tls.open_connections import OpenConnections
-
-ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 
 # Opens a connection for the protocol that the given factory makes.
 _Dial = Callable[[Callable[[], TlsConnection]], Awaitable[object]]
@@ -42,11 +40,13 @@ class TlsClient:
         self.loop = loop
         self._revocable = OpenConnections(credentials.revoked, loop) if credentials.revoked else None
 
-    async def connect(self, host: str, port: int, factory: Callable[[], ProtocolT], *, name: str = "") -> ProtocolT:
+    async def connect[ProtocolT: asyncio.Protocol](
+        self, host: str, port: int, factory: Callable[[], ProtocolT], *, name: str = ""
+    ) -> ProtocolT:
         """Like `open`, over TCP. The certificate must have `name`, or else `host`."""
         return await self.open(name or host, factory, lambda made: connect_tcp(made, host, port, self.local_address))
 
-    async def open(
+    async def open[ProtocolT: asyncio.Protocol](
         self, name: str, factory: Callable[[], ProtocolT], dial: _Dial, seconds: float | None = None
     ) -> ProtocolT:
         """Return the protocol that `factory` made, connected to a server with a certificate for `name`. Raise OSError.

@@ -269,7 +269,7 @@ class TlsConnection(asyncio.Protocol):
         try:
             if self._tls is not None:
                 self._tls.unwrap()
-        except (ssl.SSLError, OSError):
+        except ssl.SSLError, OSError:
             pass  # The answer to close_notify, which is not waited for.
         self._send()
         self._raw.close()

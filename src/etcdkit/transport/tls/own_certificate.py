@@ -92,6 +92,6 @@ def is_sound(chain: Sequence[X509Fields], usage: bytes) -> bool:
         check_chain(chain, usage)
         for child, parent in pairwise(x509.load_der_x509_certificate(each.der) for each in chain):
             child.verify_directly_issued_by(parent)
-    except (ValueError, TypeError, x509.InvalidVersion, exceptions.InvalidSignature, exceptions.UnsupportedAlgorithm):
+    except ValueError, TypeError, x509.InvalidVersion, exceptions.InvalidSignature, exceptions.UnsupportedAlgorithm:
         return False  # a refused chain is a ValueError, too
     return True

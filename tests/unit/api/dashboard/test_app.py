@@ -79,7 +79,7 @@ def test_errors_have_their_status(monkeypatch: pytest.MonkeyPatch, error: EtcdEr
     async def failing(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
         raise error
 
-    async def failing_late(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
+    async def failing_late(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes]:
         if fields.flag("begin"):
             yield b"first\n"
         raise error

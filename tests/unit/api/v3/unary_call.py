@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from google.protobuf.message import Message
 
@@ -20,8 +20,6 @@ from etcdkit.pb.rpc_pb2 import PutRequest, PutResponse
 from etcdkit.server.server import Server
 from tests.support.event_loop import until
 from tests.support.server.running_server import running_server
-
-Response = TypeVar("Response", bound=Message)
 
 
 class UnaryCall:
@@ -114,7 +112,9 @@ class Api:
             server.tasks,
         )
 
-    async def ask(self, handle: Callable[[Any], None], request: Message, kind: type[Response]) -> Response:
+    async def ask[Response: Message](
+        self, handle: Callable[[Any], None], request: Message, kind: type[Response]
+    ) -> Response:
         """Return the response; an error fails the test."""
         call = await self.call(handle, request.SerializeToString())
         assert call.status is None and call.response is not None, call.status

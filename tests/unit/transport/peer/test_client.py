@@ -43,7 +43,7 @@ def with_answers(tmp_path: Path, answers: list[bytes], test: Callable[[Ask, list
                     await reader.readuntil(b"\r\n\r\n")
                     writer.write(answers.pop(0))
                 await reader.read()
-            except (asyncio.IncompleteReadError, ConnectionError):
+            except asyncio.IncompleteReadError, ConnectionError:
                 return
             finally:
                 writer.close()

@@ -34,7 +34,7 @@ def streamed(tmp_path: Path, first: bytes, *, silent: bool = False) -> tuple[Mem
                     writer.write(first)
                     if silent:
                         await reader.read()
-            except (asyncio.IncompleteReadError, ConnectionError):
+            except asyncio.IncompleteReadError, ConnectionError:
                 return
             finally:
                 writer.close()

@@ -178,7 +178,7 @@ def stats_of(path: bytes, message: bytes, result: Result | None) -> Stats:
             if result is None or isinstance(result, EtcdError):
                 return Stats(0, 0, 0, 0, "")
             return _stats_of_txn(message, first.startswith(TXN_SUCCEEDED), size)
-    except (DecodeError, EtcdError):
+    except DecodeError, EtcdError:
         return NO_STATS  # an invalid request was refused, and has no numbers
     return NO_STATS
 

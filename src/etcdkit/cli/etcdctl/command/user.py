@@ -9,7 +9,7 @@ from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.password import read_password
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import Method
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -89,6 +89,6 @@ def _one_name(session: Session, command: str) -> str:
     return session.words[0]
 
 
-def _ask_and_print(session: Session, target: Method[Answer], request: Message, text: str) -> None:
+def _ask_and_print[Answer: Message](session: Session, target: Method[Answer], request: Message, text: str) -> None:
     answer = session.client().call(target, request)
     session.printer().auth_change(text, answer)

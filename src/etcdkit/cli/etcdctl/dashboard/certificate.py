@@ -11,7 +11,7 @@ def find_certificate_user(path: str) -> str:
         from cryptography import x509  # Only the extra `server` installs it.
 
         subject = x509.load_pem_x509_certificate(Path(path).read_bytes()).subject
-    except (ImportError, OSError, ValueError):
+    except ImportError, OSError, ValueError:
         return ""
     names = subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
     return str(names[-1].value) if names else ""  # Go takes the last one.

@@ -26,7 +26,7 @@ from etcdkit.base.errors import UNAVAILABLE, EtcdError, FutureRev
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import Method
 from etcdkit.client.writes import is_write
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity, are_metrics_of
@@ -42,7 +42,7 @@ DOUBT_SECONDS: Final = 1.0
 PERMISSION_SECONDS: Final = 1.0
 
 
-def _timeout_of(target: Method[Answer]) -> float | None:
+def _timeout_of[Answer: Message](target: Method[Answer]) -> float | None:
     """These calls take as long as the data are large."""
     return None if target.path in (method.MAINTENANCE_DEFRAGMENT.path, method.KV_COMPACT.path) else USE_DEFAULT
 
@@ -66,7 +66,9 @@ class Forwarder:
     def is_one_member(self) -> bool:
         return len(self._endpoints) == 1 and self._endpoints == list(self._session.endpoints)
 
-    async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
+    async def call[Answer: Message](
+        self, target: Method[Answer], request: Message, at: rpc.Member | None = None
+    ) -> Answer:
         if at is not None:
             return await self._route(at).call(target, request)
         doubt = asyncio.get_running_loop().call_later(DOUBT_SECONDS, self._in_doubt.set)
@@ -86,7 +88,7 @@ class Forwarder:
             await asyncio.gather(*(self._identify(each) for each in self._session.endpoints if each not in self._given))
         return answer
 
-    async def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes, None]:
+    async def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes]:
         client = self._cluster if at is None else self._client((await self._route(at).locate()).url)
         checked_at = time.monotonic()
         async with aclosing(client.read_stream(path, request)) as messages:
@@ -137,7 +139,7 @@ class Forwarder:
                     return lists_keys(answer)
                 # With v3 authentication, an etcdkit member refuses the listing even if v2 was never used.
                 metrics = await asyncio.to_thread(fetch_page, endpoint, "/metrics", context, seconds=LOOK_SECONDS_MAX)
-            except (NoResponse, OSError):
+            except NoResponse, OSError:
                 continue
             return False if parse_metrics(metrics.body).get(IN_USE_METRIC) == {"": 0} else None
         raise EtcdError("no endpoint answers HTTP requests", UNAVAILABLE)
@@ -161,7 +163,7 @@ class Forwarder:
         try:
             async with asyncio.timeout(LOOK_SECONDS_MAX):
                 answer = await self._client(endpoint).call(method.CLUSTER_MEMBER_LIST, rpc.MemberListRequest())
-        except (EtcdError, TimeoutError):
+        except EtcdError, TimeoutError:
             return False
         return answer.header.cluster_id == self._cluster_id
 
@@ -186,7 +188,7 @@ class Forwarder:
             self._clients[endpoint] = self._session.make_async_client([endpoint], is_quiet=True)
         return self._clients[endpoint]
 
-    async def _send(self, address: MemberAddress, target: Method[Answer], request: Message) -> Answer:
+    async def _send[Answer: Message](self, address: MemberAddress, target: Method[Answer], request: Message) -> Answer:
         return await self._client(address.url).call(target, request, _timeout_of(target))
 
     async def _identify(self, endpoint: str) -> None:

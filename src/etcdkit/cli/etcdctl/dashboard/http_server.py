@@ -11,12 +11,10 @@ import socket
 import threading
 from collections.abc import AsyncGenerator, Coroutine, Mapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from etcdkit.api.dashboard.app import BODY_BYTES_MAX, Dashboard, DashboardRequest, Reply
 from etcdkit.api.dashboard.calls import ClusterCalls
-
-Value = TypeVar("Value")
 
 # How often a stream without news looks whether the browser is still there.
 LOOK_SECONDS: Final = 1.0
@@ -81,7 +79,7 @@ class _Handler(BaseHTTPRequestHandler):
         server = self.server
         return await server.dashboard.answer(request, server.calls, may_change=True, session=server.session)
 
-    def _wait(self, work: Coroutine[Any, Any, Value]) -> Value:
+    def _wait[Value](self, work: Coroutine[Any, Any, Value]) -> Value:
         return asyncio.run_coroutine_threadsafe(work, self.server.loop).result()
 
     def _send(self, reply: Reply) -> None:
@@ -101,7 +99,7 @@ class _Handler(BaseHTTPRequestHandler):
         finally:
             self._wait(reply.body.aclose())
 
-    def _send_pieces(self, pieces: AsyncGenerator[bytes, None]) -> None:
+    def _send_pieces(self, pieces: AsyncGenerator[bytes]) -> None:
         """Send pieces as they come, until there are no more or the browser is gone."""
         try:
             while (piece := self._wait(_next(pieces, self.connection))) is not None:
@@ -112,7 +110,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.close_connection = True
 
 
-async def _next(pieces: AsyncGenerator[bytes, None], connection: socket.socket) -> bytes | None:
+async def _next(pieces: AsyncGenerator[bytes], connection: socket.socket) -> bytes | None:
     """Return the next piece, or None after the last. Raise ConnectionError if the browser has closed the connection."""
     coming = asyncio.ensure_future(_read(pieces))
     while not (await asyncio.wait({coming}, timeout=LOOK_SECONDS))[0]:
@@ -123,7 +121,7 @@ async def _next(pieces: AsyncGenerator[bytes, None], connection: socket.socket) 
     return coming.result()
 
 
-async def _read(pieces: AsyncGenerator[bytes, None]) -> bytes | None:
+async def _read(pieces: AsyncGenerator[bytes]) -> bytes | None:
     return await anext(pieces, None)
 
 

@@ -23,7 +23,7 @@ STEP_RECORDS: Final = 250
 STEP_BLOCKS: Final = 200
 
 
-def scrub_steps(get_reader: Callable[[], BackendReader]) -> Generator[int, None, None]:
+def scrub_steps(get_reader: Callable[[], BackendReader]) -> Generator[int]:
     """Yield the size of the records that each step has verified. Raise StoreDamaged."""
     for bucket in buckets.ALL:
         # Later records are left to the next scrub: a busy member may write faster than a scrub reads.

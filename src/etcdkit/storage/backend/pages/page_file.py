@@ -125,7 +125,7 @@ class PageFile:
     def _read(self, offset: int, size: int) -> bytes:
         try:
             return os.pread(self._descriptor, size, offset)
-        except (OSError, OverflowError):  # a bad sector, or an offset that no file has
+        except OSError, OverflowError:  # a bad sector, or an offset that no file has
             return _MISSING
 
 

@@ -23,7 +23,7 @@ class Slack:
         self._file = file
         self._found: dict[bytes, tuple[int, float]] = {}  # for each database: its leaves, and the share to be saved
 
-    def measure_steps(self, txn: Any) -> Generator[None, None, None]:
+    def measure_steps(self, txn: Any) -> Generator[None]:
         """Renew the estimate. Only the first step needs `txn`: under writes, an open one would grow the file."""
         trees = {name: Tree(self._file, txn.get(name, b"")) for name in (buckets.NAMES[buckets.KEY], DATABASE)}
         for tree in trees.values():

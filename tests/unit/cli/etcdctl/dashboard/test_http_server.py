@@ -55,7 +55,7 @@ def test_requests_on_one_connection() -> None:
 def test_a_stream_ends_when_the_browser_leaves(monkeypatch: pytest.MonkeyPatch) -> None:
     ended = asyncio.Event()
 
-    async def endless(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
+    async def endless(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes]:
         try:
             yield b"first"
             yield b"second"
