@@ -13,14 +13,17 @@ for program in wine micromamba; do
   command -v $program >/dev/null || { echo "make test-windows needs $program on the PATH" >&2; exit 1; }
 done
 
-# With Python 3.12, pip crashes under wine 8.
+# etcdkit requires 3.15. Until conda-forge's Windows build of it can be had, the client is tested on this one.
+version=3.14
 python=$folder/python/python.exe
-[ -f "$python" ] || micromamba create -y -q -p "$folder/python" --platform win-64 --override-channels -c conda-forge python=3.11
+[ -f "$python" ] || micromamba create -y -q -p "$folder/python" --platform win-64 --override-channels -c conda-forge python=$version
 rm -rf "$folder/python/lib" # micromamba puts pip there as on Linux, and wine would confuse it with Lib
 # Linux's pip downloads, so that wine needs no network settings. It does not see that pytest needs colorama on Windows.
 .venv/bin/python -m pip install -q --disable-pip-version-check --upgrade --no-compile --only-binary=:all: \
-  --platform=win_amd64 --python-version=3.11 --target="$folder/python/Lib/site-packages" \
+  --platform=win_amd64 --python-version=$version --target="$folder/python/Lib/site-packages" \
   pip setuptools pytest pytest-timeout colorama protobuf h2
+# Wine 8 crashes in both, and Python can do without them.
+echo 'import _winapi, sys; del _winapi.CopyFile2; sys.modules["_wmi"] = None' >"$folder/python/Lib/site-packages/wine.pth"
 
 # The overrides keep wine from offering to download Mono and Gecko, and from adding entries to the desktop's menu.
 export WINEPREFIX=$folder/prefix WINEDEBUG=-all WINEDLLOVERRIDES='mscoree,mshtml,winemenubuilder.exe=' LC_ALL=C.UTF-8
@@ -33,6 +36,7 @@ git ls-files -z --cached --others --exclude-standard src setup.py pyproject.toml
 # Python under wine cannot use a file as its standard output.
 {
   wine winecfg -v win10
-  wine "$python" -m pip install -q --no-index --no-build-isolation --no-compile --no-warn-script-location ./build/windows/source
+  wine "$python" -m pip install -q --no-index --no-build-isolation --no-compile --no-warn-script-location \
+    --ignore-requires-python ./build/windows/source
   .venv/bin/python tests/windows/with_member.py .venv/bin/etcd wine "$python"
 } </dev/null 2>&1 | cat
