@@ -87,7 +87,9 @@ def test_watchers_share_one_counted_text_and_do_not_wait_for_each_other(tmp_path
             clients = {watch_id: await asyncio.open_connection(sock=dial()) for watch_id in range(1, 6)}
             for watch_id, (reader, writer) in clients.items():
                 body = create(watch_id)
-                writer.write(b"POST /v3/watch HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+                writer.write(
+                    b"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+                )
                 await reader.readuntil(b"\r\n\r\n")
                 assert (await read_chunk(reader))["created"]
             encoded.clear()
@@ -157,7 +159,10 @@ def test_a_watch_waits_for_its_client_only_while_its_socket_is_full(tmp_path, mo
                 await client.recv()
             else:
                 reader, client = await asyncio.open_connection(sock=dial())
-                client.write(b"POST /v3/watch HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s" % (len(create(1)), create(1)))
+                client.write(
+                    b"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s"
+                    % (len(create(1)), create(1))
+                )
                 await reader.readuntil(b"created")
             (stream,) = members[0].watches._streams.values()
             client.transport.pause_reading()

@@ -231,15 +231,16 @@ def test_half_a_request_is_not_waited_for() -> None:
 
 REFUSED = {
     "nonsense": (b"nonsense\r\n\r\n", b"400"),
+    "no host": (b"GET / HTTP/1.1\r\naccept: */*\r\n\r\n", b"400"),
     "tunnel": (b"CONNECT x:1 HTTP/1.1\r\nhost: x\r\n" + OFFER + b"\r\n", b"400"),
     "chunk that ends in lf": (
-        b"POST / HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n2\nab\r\n0\r\n\r\n",
+        b"POST / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n2\nab\r\n0\r\n\r\n",
         b"400",
     ),
     "large field": (b"GET / HTTP/1.1\r\nhost: x\r\na: " + b"b" * 70_000 + b"\r\n\r\n", b"431"),
     "large body": (post(body=bytes(5_000_000)), b"413"),
     "large trailer": (
-        b"POST / HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n0\r\na: " + b"b" * 200_000 + b"\r\n\r\n",
+        b"POST / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n0\r\na: " + b"b" * 200_000 + b"\r\n\r\n",
         b"431",
     ),
 }
