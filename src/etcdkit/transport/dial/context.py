@@ -25,6 +25,7 @@ from typing import Any, Final
 from etcdkit.base.certificates.pem import PemFile, read_blocks
 from etcdkit.base.certificates.x509 import X509Fields, find_namesakes
 from etcdkit.base.host.forks import fork_lock
+from etcdkit.transport.dial.host_cas import load_host_cas
 from etcdkit.transport.dial.names import Certificate
 from etcdkit.transport.dial.standard_context import StandardContext
 
@@ -90,7 +91,7 @@ def trust(context: ssl.SSLContext, authorities: PemFile | None) -> None:
     """Load these CAs, or else those of the system. With an empty file no certificate is accepted. Raise OSError."""
     context.verify_flags |= ssl.VerifyFlags.VERIFY_X509_PARTIAL_CHAIN
     if authorities is None:
-        context.load_default_certs()
+        load_host_cas(context)
     elif authorities.content:
         with authorities.in_memory() as path:
             context.load_verify_locations(path)

@@ -1,0 +1,51 @@
+"""Without a CA file, the host's CAs are trusted, whichever list the build of Python has."""
+
+import ssl
+
+import pytest
+
+from etcdkit.transport.dial import host_cas
+from etcdkit.transport.dial.context import make_context
+from tests.support.certificates import Authority
+
+
+@pytest.fixture
+def bundle(tmp_path, monkeypatch):
+    bundle = tmp_path / "bundle.crt"
+    monkeypatch.setattr(host_cas, "BUNDLES", (str(tmp_path / "missing.crt"), str(bundle)))
+    for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):
+        monkeypatch.delenv(name, raising=False)
+    return bundle
+
+
+def make_ca(folder):
+    folder.mkdir()
+    return Authority(folder, folder.name).cert
+
+
+def list_trusted():
+    return [ssl.DER_cert_to_PEM_cert(each) for each in make_context(None).get_ca_certs(binary_form=True)]
+
+
+def test_only_the_bundle_of_the_host_counts(bundle, tmp_path):
+    bundle.write_text(make_ca(tmp_path / "company").read_text())
+
+    assert list_trusted() == [bundle.read_text()]
+
+
+def test_the_variable_replaces_the_bundle(bundle, tmp_path, monkeypatch):
+    bundle.write_text(make_ca(tmp_path / "company").read_text())
+    other = make_ca(tmp_path / "other")
+    monkeypatch.setenv("SSL_CERT_FILE", str(other))
+
+    assert list_trusted() == [other.read_text()]
+
+
+def test_an_empty_bundle_adds_no_ca(bundle):
+    bundle.touch()
+
+    assert list_trusted() == []
+
+
+def test_a_host_without_a_bundle_gets_the_list_of_python(bundle):
+    assert len(list_trusted()) == len(ssl.create_default_context().get_ca_certs())
