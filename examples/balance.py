@@ -30,7 +30,8 @@ def request(client: Client, path: str, turn: Iterator[int]) -> str:
             with urlopen(f"http://{node}{path}", timeout=10) as page:
                 return str(page.read(), "utf-8")
         except HTTPError as answer:
-            return str(answer)
+            with answer:
+                return str(answer)
         except OSError:
             # A node that has just died is still listed, until its lease expires. Then the next one is asked.
             print(node, "does not answer", file=sys.stderr)

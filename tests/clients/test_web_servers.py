@@ -183,10 +183,10 @@ def test_flask_under_gunicorn(application, member, client, listener, worker, pre
     application.wait(lambda: order_together() == {"CHF"})
 
 
-@pytest.mark.needs("cc")
 @pytest.mark.parametrize("option", ["--lazy-apps", "--py-call-uwsgi-fork-hooks"])
 def test_flask_under_uwsgi(application, member, client, listener, monkeypatch, option):
-    program = python_environment("uwsgi", "uwsgi==2.0.31") / "bin/uwsgi"
+    # This build is a module, and needs no libpython, which many installations lack.
+    program = python_environment("uwsgi", "pyuwsgi==2.0.31") / "bin/uwsgi"
     ours = [str(REPOSITORY / "src"), sysconfig.get_path("platlib")]
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join([os.environ["PYTHONPATH"], *ours]))
     (options,) = re.findall(

@@ -116,7 +116,8 @@ def ask_v2(member, verb, target):
         with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as response:
             return json.load(response)
     except urllib.error.HTTPError as error:
-        return json.load(error)
+        with error:
+            return json.load(error)
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])

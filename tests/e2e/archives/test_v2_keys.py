@@ -33,7 +33,8 @@ def ask(member, verb, path, body=None, *, user=""):
         with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as response:
             return response.status, json.loads(response.read() or "{}")
     except urllib.error.HTTPError as error:
-        return error.code, json.load(error)
+        with error:
+            return error.code, json.load(error)
 
 
 def run(program, *words):
