@@ -2,7 +2,7 @@
 # Fills dist/: the sources, a compiled wheel, and a py3-none-any wheel, which runs on h2, for all other systems.
 # `make wheels` calls it.
 #
-#   tools/build_wheels.sh                             for python3
+#   tools/build_wheels.sh                             for PYTHON, or else python3
 #   PYTHONS="/opt/python/bin/python3 python3.15" ...  for each of these interpreters instead
 #   DIST=/tmp/wheels ...                              that folder instead
 #   ETCDKIT_PURE=1 ...                                nothing is compiled by mypyc: quicker to build, slower to run
@@ -13,10 +13,14 @@ set -eu
 cd "$(dirname "$0")/.."
 
 dist=${DIST:-dist}
-pythons=${PYTHONS:-python3}
+pythons=${PYTHONS:-${PYTHON:-python3}}
+for python in $pythons; do
+  "$python" -c 'import sys; sys.exit(sys.version_info < (3, 15))' ||
+    { echo "etcdkit needs Python 3.15 or newer: name it, as in PYTHON=python3.15" >&2; exit 1; }
+done
 
-tools=build/wheel-tools
 set -- $pythons
+tools=build/wheel-tools-$("$1" -c 'import sys; print(sys.implementation.cache_tag)')
 [ -x $tools/bin/auditwheel ] || { "$1" -m venv $tools && $tools/bin/pip install -q build auditwheel patchelf 'setuptools>=84'; }
 export PATH="$PWD/$tools/bin:$PATH"
 
@@ -31,7 +35,7 @@ for python in $pythons; do
   ETCDKIT_PURE=${ETCDKIT_PURE:-0} "$python" -m pip wheel -q --no-deps --wheel-dir "$raw" "$dist"/etcdkit-*.tar.gz
   # pip also succeeds without the binding.
   python -m zipfile -l "$raw"/*.whl | grep 'http2/_nghttp2\..*\.so ' >/dev/null ||
-    { echo "the wheel has no binding: $python lacks gcc, python3-dev or libnghttp2-dev" >&2; exit 1; }
+    { echo "the wheel has no binding: $python lacks its headers, gcc or libnghttp2-dev" >&2; exit 1; }
   auditwheel repair --wheel-dir "$dist" "$raw"/*.whl >"$raw/log" 2>&1 || { cat "$raw/log"; exit 1; }
   rm "$raw"/*.whl
 done

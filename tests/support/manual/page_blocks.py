@@ -41,6 +41,7 @@ ELSEWHERE: Final = {
 NOT_RUN: Final = {
     "make run ": "compiles for minutes, as `make dev` does before all tests",
     "ETCDKIT_PURE=1 pip install . ": "compiles for minutes, as `make dev` does before all tests",
+    "micromamba create ": "changes /opt; `make deploy-test` runs its members on such a Python",
     "podman build ": "needs a container engine; `make deploy-test` builds and runs the image with buildah",
     "   podman run --rm -v /var/lib": "the same; `make kubernetes` with --move-from exports and renames",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",

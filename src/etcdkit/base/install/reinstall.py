@@ -16,7 +16,7 @@ from urllib.parse import unquote, urlsplit
 BUILD_TOOLS: Final = (
     "Xcode's command line tools and Homebrew's libnghttp2"
     if sys.platform == "darwin"
-    else "gcc, libc6-dev, python3-dev and libnghttp2-dev (Debian's names)"
+    else "Python's headers, and gcc, libc6-dev and libnghttp2-dev (Debian's names)"
 )
 
 
