@@ -141,7 +141,7 @@ spec:
                       if names and flags.name.rpartition("-")[0] not in statefulsets:
                           return None  # DNS has an old address, which a pod of another release has now
                       return Answer(response.headers["X-Etcd-Cluster-ID"], names)
-                  except (OSError, ValueError, http.client.HTTPException):
+                  except OSError, ValueError, http.client.HTTPException:
                       return None
 
 
@@ -172,7 +172,7 @@ spec:
                   """A claim gets old only after its pod is deleted, so a check holds for all restarts of the same pod."""
                   try:
                       return (volume / CHECKED_FILE).read_text() == os.environ.get("POD_UID")
-                  except (OSError, ValueError):
+                  except OSError, ValueError:
                       return False
 
 

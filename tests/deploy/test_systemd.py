@@ -193,7 +193,7 @@ def test_memory_limits_on_cgroup_v2(guest):
 def test_upgrade_and_rollback_by_the_link(guest):
     def running():
         maps = guest.run("cat /proc/$(systemctl show --property=MainPID --value etcd)/maps")
-        return set(re.findall(r"/opt/[^/]+", maps))
+        return set(re.findall(r"/opt/etcdkit[^/]*", maps))
 
     # A copy stands in for an earlier release that was installed without a link.
     new = guest.run("readlink /opt/etcdkit")

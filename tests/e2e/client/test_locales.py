@@ -46,7 +46,7 @@ def make_locale(encoding, folder):
         pytest.skip("needs localedef, and Debian's package locales")
     # It warns of the categories that POSIX does not define.
     subprocess.run(["localedef", "-c", "-i", "POSIX", "-f", encoding, folder / "legacy"], capture_output=True)
-    variables = {"LOCPATH": str(folder), "LC_ALL": "legacy"}
+    variables = {"LOCPATH": str(folder), "LC_ALL": "legacy", "PYTHONUTF8": "0"}
     assert subprocess.check_output(["locale", "charmap"], env=variables, text=True).strip() == encoding
     return variables
 
