@@ -7,7 +7,7 @@ from contextvars import ContextVar
 from pathlib import Path
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.host.system import find_port_owners
+from etcdkit.base.host.system import Ports, find_port_owners
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from tests.support.faults.board import Board
 from tests.support.faults.links import STRANGER, ProxiedLinks
@@ -47,10 +47,10 @@ class TlsLinks(ProxiedLinks):
             writer.transport.abort()
 
     async def _identify(self, reader, writer):
-        port = writer.get_extra_info("peername")[1]
+        dialer = Ports(local=writer.get_extra_info("peername")[1], remote=writer.get_extra_info("sockname")[1])
         pids = {number: member.running.pid for number, member in enumerate(self.members)}
-        owners = await asyncio.to_thread(find_port_owners, {port}, pids)
-        return b"", owners.get(port, STRANGER)
+        owners = await asyncio.to_thread(find_port_owners, {dialer}, pids)
+        return b"", owners.get(dialer, STRANGER)
 
     async def _wait_open(self, source, target):
         if self._disconnected in (source, target):

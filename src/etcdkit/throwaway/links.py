@@ -15,7 +15,7 @@ from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import Future
 from typing import Any, Final
 
-from etcdkit.base.host.system import find_port_owners
+from etcdkit.base.host.system import Ports, find_port_owners
 from etcdkit.throwaway.ports import HOST
 from etcdkit.transport.acceptor import Acceptor
 
@@ -23,13 +23,13 @@ READ_BYTES: Final = 64 * 1024
 
 
 class _Connection:
-    """A connection to the member `target`, opened from a local port."""
+    """A connection to the member `target`, opened by the socket with these `ports`."""
 
-    __slots__ = ("target", "port", "source")
+    __slots__ = ("target", "ports", "source")
 
-    def __init__(self, target: str, port: int) -> None:
+    def __init__(self, target: str, ports: Ports) -> None:
         self.target = target
-        self.port = port
+        self.ports = ports
         self.source: str | None = None  # The member that has opened it. To find that out takes time: None until a cut.
 
 
@@ -106,17 +106,18 @@ class Links:
             if not unknown:
                 return
             # In a busy process the search takes so long that the other members would lose their leader meanwhile.
-            ports = {connection.port for connection in unknown}
+            ports = {connection.ports for connection in unknown}
             owners = await asyncio.to_thread(find_port_owners, ports, self._find_pids())
             for connection in unknown:
-                connection.source = owners.get(connection.port, "")
+                connection.source = owners.get(connection.ports, "")
 
     async def _listen(self, name: str, address: str) -> str:
         def on_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             if self._over.is_set():
                 writer.close()
                 return
-            connection = _Connection(name, writer.get_extra_info("peername")[1])
+            dialer = Ports(local=writer.get_extra_info("peername")[1], remote=writer.get_extra_info("sockname")[1])
+            connection = _Connection(name, dialer)
             task = asyncio.get_running_loop().create_task(self._serve(connection, address, reader, writer))
             self._tasks[task] = connection
             task.add_done_callback(self._tasks.pop)

@@ -11,7 +11,7 @@ from typing import Final
 
 from etcdkit.base.display import reprs
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
-from etcdkit.base.host.system import find_port_owners, list_process_group
+from etcdkit.base.host.system import Ports, find_port_owners, list_process_group
 from etcdkit.throwaway.ports import HOST, free_port
 from etcdkit.throwaway.process import LOOK_SECONDS, Process
 from etcdkit.throwaway.program import Program
@@ -190,8 +190,8 @@ class EtcdMember:
 
     def _find_port_owner(self, pids: Sequence[int]) -> int:
         """Return which of the processes has the member's port; 0 if none has."""
-        port = int(self.endpoint.partition(":")[2])
-        return int(find_port_owners({port}, {str(pid): pid for pid in pids}).get(port, 0))
+        listener = Ports(int(self.endpoint.partition(":")[2]))
+        return int(find_port_owners({listener}, {str(pid): pid for pid in pids}).get(listener, 0))
 
     def _end_of_log(self) -> str:
         lines = self.log.splitlines()[-LOG_LINES_SHOWN:]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import socket
+import subprocess
 import threading
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -67,6 +68,40 @@ def test_other_members_are_not_cut_off(links: Links, server: socket.socket) -> N
             assert b.recv(9) == b"1"
             a.shutdown(socket.SHUT_WR)
             assert b.recv(9) == b"", "the end of a connection arrives"
+
+
+@pytest.mark.parametrize("cut", ["a", "c"])
+def test_two_members_that_dial_from_one_port_are_told_apart(server, cut):
+    """The system gives one local port to several connections, if they lead to different ports."""
+    with ExitStack() as stack:
+        pids = {"a": os.getpid()}
+        links = Links(lambda: pids)
+        stack.callback(links.close)
+        near, far, port = {}, {}, 0
+        for source, target in [("a", "b"), ("c", "d")]:
+            address = links.add(target, f"127.0.0.1:{server.getsockname()[1]}")
+            near[source] = stack.enter_context(socket.socket())
+            near[source].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            near[source].bind(("127.0.0.1", port))
+            near[source].connect(("127.0.0.1", int(address.partition(":")[2])))
+            port = near[source].getsockname()[1]
+            far[source] = stack.enter_context(server.accept()[0])
+        # What `cat` receives, it sends back.
+        with near.pop("c") as its_socket:
+            cat = stack.enter_context(subprocess.Popen(["cat"], stdin=its_socket, stdout=its_socket))
+        stack.callback(cat.kill)
+        pids["c"] = cat.pid
+
+        links.cut(cut)
+        near["a"].sendall(b"1")
+        far["c"].sendall(b"1")
+
+        silent, whole = far.pop(cut), far.popitem()[1]
+        silent.settimeout(SILENCE_SECONDS)
+        with pytest.raises(TimeoutError):
+            silent.recv(9)
+        whole.settimeout(PATIENCE_SECONDS)
+        assert whole.recv(9) == b"1"
 
 
 def test_links_deliver_while_the_source_of_a_new_connection_is_looked_up(links, server, monkeypatch):

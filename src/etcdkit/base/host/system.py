@@ -22,7 +22,7 @@ import struct
 import sys
 from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
-from typing import IO, Final
+from typing import IO, Final, NamedTuple
 
 if sys.platform != "win32":
     import fcntl
@@ -234,14 +234,25 @@ def open_in_memory(name: str) -> IO[bytes]:
 # -- sockets
 
 
-def find_port_owners(ports: Set[int], pids: Mapping[str, int]) -> dict[int, str]:
-    """Return, by TCP port of 127.0.0.1, which of the processes has the socket. No entry if none of them has."""
+class Ports(NamedTuple):
+    """Names a TCP socket of 127.0.0.1. Connections to different ports can have the same local port."""
+
+    local: int
+    remote: int = 0  # of a listener
+
+
+def find_port_owners(wanted: Set[Ports], pids: Mapping[str, int]) -> dict[Ports, str]:
+    """Return which of the processes has each socket. No entry if none of them has."""
     if not IS_LINUX:
-        return {port: name for name, pid in pids.items() for port in _list_ports_by_lsof(pid) if port in ports}
+        return {ports: name for name, pid in pids.items() for ports in _list_ports_by_lsof(pid) if ports in wanted}
     with open("/proc/self/net/tcp") as table:  # systemd's ProcSubset=pid hides /proc/net
-        # Local port and inode. The bytes of the address are in reverse order.
-        found = re.findall(r"(?m)^ *\d+: 0100007F:(\w{4}) (?:\S+ +){7}(\d+)", table.read())
-    sockets = {f"socket:[{inode}]": int(port, 16) for port, inode in found if int(port, 16) in ports}
+        # Both ports, and the inode. The bytes of the address are in reverse order.
+        found = re.findall(r"(?m)^ *\d+: 0100007F:(\w{4}) \w{8}:(\w{4}) (?:\S+ +){6}(\d+)", table.read())
+    sockets = {
+        f"socket:[{inode}]": ports
+        for local, remote, inode in found
+        if (ports := Ports(int(local, 16), int(remote, 16))) in wanted
+    }
     return {sockets[link]: name for name, pid in pids.items() for link in _list_descriptors(pid) if link in sockets}
 
 
@@ -254,9 +265,10 @@ def _list_descriptors(pid: int) -> list[str]:
     return links
 
 
-def _list_ports_by_lsof(pid: int) -> list[int]:
+def _list_ports_by_lsof(pid: int) -> list[Ports]:
     listing = _read_output("lsof", "-nP", "-a", "-p", str(pid), "-iTCP", "-Fn")
-    return [int(port) for port in re.findall(r"(?m)^n127\.0\.0\.1:(\d+)", listing)]
+    found = re.findall(r"(?m)^n127\.0\.0\.1:(\d+)(?:->\S+:(\d+))?", listing)
+    return [Ports(int(local), int(remote or 0)) for local, remote in found]
 
 
 # -- processes

@@ -32,9 +32,11 @@ def file(tmp_path):
 @pytest.mark.needs("lsof")
 def test_ports_belong_to_the_process_that_has_the_socket(each_system):
     with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
-        listened, connected = server.getsockname()[1], client.getsockname()[1]
+        listened = system.Ports(server.getsockname()[1])
+        connected = system.Ports(client.getsockname()[1], listened.local)
+        elsewhere = system.Ports(connected.local, 1)
 
-        owners = system.find_port_owners({listened, connected}, {"me": os.getpid(), "gone": 2**22})
+        owners = system.find_port_owners({listened, connected, elsewhere}, {"me": os.getpid(), "gone": 2**22})
 
     assert owners == {listened: "me", connected: "me"}
 
