@@ -1,6 +1,7 @@
 """Measures how long a program waits."""
 
 import asyncio
+import random
 import time
 from contextlib import asynccontextmanager
 
@@ -30,6 +31,9 @@ async def measure_outage(trial, name, attempt):
     longest_seconds, succeeded_at = 0, time.monotonic()
     trial.outcome.waits[name] = NEVER  # the report lists waits in the order in which they began
     try:
+        # A client sends its calls to the members in turn. If the loops kept one order, the same call would meet the
+        # failing member in each round, and that would look like a difference between the servers.
+        await asyncio.sleep(random.uniform(0, PAUSE_SECONDS))
         while True:
             if await attempt():
                 longest_seconds = max(longest_seconds, time.monotonic() - succeeded_at)
