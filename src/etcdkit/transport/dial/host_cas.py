@@ -14,6 +14,8 @@ import sys
 from contextlib import suppress
 from typing import Final
 
+from etcdkit.base.certificates.pem import PEM_BYTES_MAX, read_blocks
+
 BUNDLES: Final = (
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
@@ -22,16 +24,31 @@ BUNDLES: Final = (
     "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
     "/etc/ssl/cert.pem",
 )
-FOLDER: Final = "/etc/ssl/certs"
+FOLDERS: Final = ("/etc/ssl/certs", "/etc/pki/tls/certs")
 
 
 def load_host_cas(context: ssl.SSLContext) -> None:
     """SSL_CERT_FILE and SSL_CERT_DIR name other places."""
-    bundle = os.environ.get("SSL_CERT_FILE") or next(filter(os.path.exists, BUNDLES), None)
-    if sys.platform != "linux" or bundle is None:
+    paths = _list_files() if sys.platform == "linux" else []
+    if not paths:
         context.load_default_certs()
-        return
-    context.load_verify_locations(capath=os.environ.get("SSL_CERT_DIR") or FOLDER)
-    # A file that is not usable adds no CA. It must not stop a member that needs none of them.
-    with suppress(OSError):
-        context.load_verify_locations(bundle)
+    # What is not usable adds no CA. It must not hide the others, nor stop a member that needs none of them.
+    contents = set()  # Most files are listed twice: under their name, and under their hash.
+    for path in paths:
+        with suppress(OSError), open(path, "rb") as file:
+            contents.add(file.read(PEM_BYTES_MAX))
+    # As in Go, a block with header fields is no certificate.
+    blocks = {block for content in contents for block in read_blocks(content) if block and b":" not in block}
+    for block in sorted(blocks):
+        with suppress(ssl.SSLError):
+            context.load_verify_locations(cadata=block.decode())
+
+
+def _list_files() -> list[str]:
+    """Return the bundle, and each file of the folders. OpenSSL itself would find only those with a hash as name."""
+    named_bundle, named_folders = os.environ.get("SSL_CERT_FILE"), os.environ.get("SSL_CERT_DIR")
+    paths = [named_bundle] if named_bundle else [path for path in BUNDLES if os.path.exists(path)][:1]
+    for folder in named_folders.split(":") if named_folders else FOLDERS:
+        with suppress(OSError), os.scandir(folder) as entries:
+            paths += filter(os.path.isfile, (entry.path for entry in entries))
+    return paths

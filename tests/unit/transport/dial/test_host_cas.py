@@ -13,6 +13,7 @@ from tests.support.certificates import Authority
 def bundle(tmp_path, monkeypatch):
     bundle = tmp_path / "bundle.crt"
     monkeypatch.setattr(host_cas, "BUNDLES", (str(tmp_path / "missing.crt"), str(bundle)))
+    monkeypatch.setattr(host_cas, "FOLDERS", (str(tmp_path / "missing"), str(tmp_path / "certs")))
     for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):
         monkeypatch.delenv(name, raising=False)
     return bundle
@@ -41,11 +42,39 @@ def test_the_variable_replaces_the_bundle(bundle, tmp_path, monkeypatch):
     assert list_trusted() == [other.read_text()]
 
 
+def test_each_file_of_the_folder_counts_whatever_its_name(bundle, tmp_path):
+    """Also on a host without a bundle. Kubernetes mounts a file as a link."""
+    company, folder = make_ca(tmp_path / "company"), tmp_path / "certs"
+    (folder / "java").mkdir(parents=True)
+    (folder / "README").write_text("no certificate")
+    (folder / "gone.pem").symlink_to("removed")
+    (folder / "loop.pem").symlink_to("loop.pem")
+    (folder / "company.crt").symlink_to(company)
+
+    assert list_trusted() == [company.read_text()]
+
+
+def test_the_variable_replaces_the_folders(bundle, tmp_path, monkeypatch):
+    make_ca(tmp_path / "certs")
+    first, second = make_ca(tmp_path / "first"), make_ca(tmp_path / "second")
+    monkeypatch.setenv("SSL_CERT_DIR", f"{first.parent}:{second.parent}")
+
+    assert sorted(list_trusted()) == sorted([first.read_text(), second.read_text()])
+
+
+@pytest.mark.parametrize("damage", ["not base64!", "AAAA", "Für: etcd\n\nAAAA"])
+def test_a_damaged_certificate_hides_no_other_one(bundle, tmp_path, damage):
+    company = make_ca(tmp_path / "company").read_text()
+    bundle.write_text(f"-----BEGIN CERTIFICATE-----\n{damage}\n-----END CERTIFICATE-----\n{company}")
+
+    assert list_trusted() == [company]
+
+
 def test_an_empty_bundle_adds_no_ca(bundle):
     bundle.touch()
 
     assert list_trusted() == []
 
 
-def test_a_host_without_a_bundle_gets_the_list_of_python(bundle):
+def test_a_host_without_such_files_gets_the_list_of_python(bundle):
     assert len(list_trusted()) == len(ssl.create_default_context().get_ca_certs())
