@@ -48,9 +48,9 @@ class TlsLinks(ProxiedLinks):
 
     async def _identify(self, reader, writer):
         dialer = Ports(local=writer.get_extra_info("peername")[1], remote=writer.get_extra_info("sockname")[1])
-        pids = {number: member.running.pid for number, member in enumerate(self.members)}
-        owners = await asyncio.to_thread(find_port_owners, {dialer}, pids)
-        return b"", owners.get(dialer, STRANGER)
+        numbers = {member.running.pid: number for number, member in enumerate(self.members)}
+        owners = await asyncio.to_thread(find_port_owners, {dialer}, numbers)
+        return b"", numbers.get(owners.get(dialer), STRANGER)
 
     async def _wait_open(self, source, target):
         if self._disconnected in (source, target):

@@ -78,7 +78,7 @@ class EtcdCluster(Served[ClusterMember]):
 
     def _launch(self, program: Program, folder: Path) -> None:
         self._place = folder
-        self._links = Links(lambda: {member.name: member.pid for member in self.members})
+        self._links = Links(lambda: {pid: member.name for member in self.members for pid in member.list_pids()})
         self.members = [ClusterMember(program, folder, f"m{n}", self._links, self) for n in range(self._size)]
         for member in self.members:
             member.launch(describe(self.members))

@@ -36,9 +36,9 @@ class _Connection:
 class Links:
     """All links of one cluster. Members are known by their names. A thread forwards the bytes."""
 
-    def __init__(self, find_pids: Callable[[], Mapping[str, int]]) -> None:
-        """`find_pids` returns the process ids of the members."""
-        self._find_pids = find_pids
+    def __init__(self, find_names: Callable[[], Mapping[int, str]]) -> None:
+        """`find_names` returns the name of a member for each of their process ids."""
+        self._find_names = find_names
         self._cut: set[str] = set()
         # Not asyncio's servers: one that is closed leaks the connections that it has just accepted.
         self._listeners: dict[socket.socket, Acceptor] = {}
@@ -106,10 +106,10 @@ class Links:
             if not unknown:
                 return
             # In a busy process the search takes so long that the other members would lose their leader meanwhile.
-            ports = {connection.ports for connection in unknown}
-            owners = await asyncio.to_thread(find_port_owners, ports, self._find_pids())
+            names = await asyncio.to_thread(self._find_names)
+            owners = await asyncio.to_thread(find_port_owners, {connection.ports for connection in unknown}, names)
             for connection in unknown:
-                connection.source = owners.get(connection.ports, "")
+                connection.source = names.get(owners.get(connection.ports, 0), "")
 
     async def _listen(self, name: str, address: str) -> str:
         def on_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

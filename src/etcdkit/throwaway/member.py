@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import socket
+import threading
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -44,6 +45,8 @@ class EtcdMember:
         self._cluster_flags: Sequence[str] = ()
         self._process: Process | None = None
         self._pid = 0
+        # A new process can open connections before its start has returned.
+        self._launching = threading.Lock()
         self._is_paused = False
 
     def __repr__(self) -> str:
@@ -115,9 +118,17 @@ class EtcdMember:
             *self._cluster_flags,
         ]
         self._is_paused = False
-        # Another executable may be a script, of which etcd is a child.
-        self._process = Process(self._program.command(flags), self._log, is_group=bool(self._program.executable))
-        self._pid = self._process.pid
+        with self._launching:
+            # Another executable may be a script, of which etcd is a child.
+            self._process = Process(self._program.command(flags), self._log, is_group=bool(self._program.executable))
+            self._pid = self._process.pid
+
+    def list_pids(self) -> list[int]:
+        """Return the ids of its processes: a script's children, too. Any thread may call this."""
+        with self._launching:
+            if self._process is None:
+                return []
+            return list_process_group(self._process.pid) if self._program.executable else [self._process.pid]
 
     def wait_ready(self) -> None:
         """Wait until it serves linearizable requests, for which it needs a leader. Raise NotStarted.
@@ -186,12 +197,12 @@ class EtcdMember:
     def _follow_script(self) -> None:
         """If the executable has started etcd as its child, that is the member's process from now on."""
         if not self._owns_port():
-            self._pid = self._find_port_owner(list_process_group(self._running.pid)) or self._pid
+            self._pid = self._find_port_owner(self.list_pids()) or self._pid
 
     def _find_port_owner(self, pids: Sequence[int]) -> int:
         """Return which of the processes has the member's port; 0 if none has."""
         listener = Ports(int(self.endpoint.partition(":")[2]))
-        return int(find_port_owners({listener}, {str(pid): pid for pid in pids}).get(listener, 0))
+        return find_port_owners({listener}, pids).get(listener, 0)
 
     def _end_of_log(self) -> str:
         lines = self.log.splitlines()[-LOG_LINES_SHOWN:]

@@ -10,7 +10,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
 from etcdkit.throwaway.member import NotStarted
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -53,6 +53,23 @@ def test_members_start_one_by_one_after_all_were_killed(etcd_cluster: EtcdCluste
 
     with replace(etcd_cluster.target, endpoints=[member.endpoint]).rpc_client() as client:
         assert client.kv.get(b"a", serializable=True).kvs[0].value == b"1"
+
+
+def test_a_cut_holds_for_a_script_whose_etcd_dials_before_it_is_ready(tmp_path):
+    script = tmp_path / "etcd"
+    script.write_text(f'#!/bin/sh\n"{ours_binary("etcd")}" "$@"\necho ended\n')
+    script.chmod(0o755)
+    with EtcdCluster(executable=str(script)) as cluster:
+        leader = cluster.leader()
+        member = next(each for each in cluster.members if each is not leader)
+        member.kill()
+        member.cut()
+        offset = member.log_bytes
+        member.launch()
+
+        wait_until(lambda: "elected leader" in (log := member.read_log(offset)) or log.count("a new election") > 1)
+
+        assert "elected leader" not in member.read_log(offset)
 
 
 def cluster_of_one(folder, at_first_join):

@@ -22,7 +22,7 @@ SILENCE_SECONDS = 0.1
 @pytest.fixture
 def links() -> Iterator[Links]:
     """This process is the member a."""
-    made = Links(lambda: {"a": os.getpid()})
+    made = Links(lambda: {os.getpid(): "a"})
     yield made
     made.close()
 
@@ -74,8 +74,8 @@ def test_other_members_are_not_cut_off(links: Links, server: socket.socket) -> N
 def test_two_members_that_dial_from_one_port_are_told_apart(server, cut):
     """The system gives one local port to several connections, if they lead to different ports."""
     with ExitStack() as stack:
-        pids = {"a": os.getpid()}
-        links = Links(lambda: pids)
+        names = {os.getpid(): "a"}
+        links = Links(lambda: names)
         stack.callback(links.close)
         near, far, port = {}, {}, 0
         for source, target in [("a", "b"), ("c", "d")]:
@@ -90,7 +90,7 @@ def test_two_members_that_dial_from_one_port_are_told_apart(server, cut):
         with near.pop("c") as its_socket:
             cat = stack.enter_context(subprocess.Popen(["cat"], stdin=its_socket, stdout=its_socket))
         stack.callback(cat.kill)
-        pids["c"] = cat.pid
+        names[cat.pid] = "c"
 
         links.cut(cut)
         near["a"].sendall(b"1")

@@ -20,7 +20,7 @@ import re
 import signal
 import struct
 import sys
-from collections.abc import Callable, Mapping, Set
+from collections.abc import Callable, Iterable, Set
 from contextlib import suppress
 from typing import IO, Final, NamedTuple
 
@@ -241,10 +241,10 @@ class Ports(NamedTuple):
     remote: int = 0  # of a listener
 
 
-def find_port_owners(wanted: Set[Ports], pids: Mapping[str, int]) -> dict[Ports, str]:
+def find_port_owners(wanted: Set[Ports], pids: Iterable[int]) -> dict[Ports, int]:
     """Return which of the processes has each socket. No entry if none of them has."""
     if not IS_LINUX:
-        return {ports: name for name, pid in pids.items() for ports in _list_ports_by_lsof(pid) if ports in wanted}
+        return {ports: pid for pid in pids for ports in _list_ports_by_lsof(pid) if ports in wanted}
     with open("/proc/self/net/tcp") as table:  # systemd's ProcSubset=pid hides /proc/net
         # Both ports, and the inode. The bytes of the address are in reverse order.
         found = re.findall(r"(?m)^ *\d+: 0100007F:(\w{4}) \w{8}:(\w{4}) (?:\S+ +){6}(\d+)", table.read())
@@ -253,7 +253,7 @@ def find_port_owners(wanted: Set[Ports], pids: Mapping[str, int]) -> dict[Ports,
         for local, remote, inode in found
         if (ports := Ports(int(local, 16), int(remote, 16))) in wanted
     }
-    return {sockets[link]: name for name, pid in pids.items() for link in _list_descriptors(pid) if link in sockets}
+    return {sockets[link]: pid for pid in pids for link in _list_descriptors(pid) if link in sockets}
 
 
 def _list_descriptors(pid: int) -> list[str]:

@@ -36,9 +36,9 @@ def test_ports_belong_to_the_process_that_has_the_socket(each_system):
         connected = system.Ports(client.getsockname()[1], listened.local)
         elsewhere = system.Ports(connected.local, 1)
 
-        owners = system.find_port_owners({listened, connected, elsewhere}, {"me": os.getpid(), "gone": 2**22})
+        owners = system.find_port_owners({listened, connected, elsewhere}, [os.getpid(), 2**22])
 
-    assert owners == {listened: "me", connected: "me"}
+    assert owners == {listened: os.getpid(), connected: os.getpid()}
 
 
 @pytest.mark.needs("ps")
