@@ -4,6 +4,9 @@ A cluster that was restored, emptied or replaced begins a new history, always wi
 themselves show that: a full one is compared with the keys before it. So a copy of the archives alone is enough, and so
 is a folder of an older version. The comparison reads both, so the archiver notes each result in INDEX_NAME, one archive
 a line: `<number of the history> <file name>`, and ` ?` if it is doubted (`History.is_doubted`).
+
+The line of a new archive is written before the archive has its name, and gets its newline afterwards. So only a line
+with a newline shows that a file was lost.
 """
 
 from __future__ import annotations
@@ -44,7 +47,7 @@ ENDED: Final = LineageVerdict(is_same=False)
 def read_histories(folder: Path) -> list[History]:
     """Return the histories of a folder, the oldest first. Raise OSError."""
     archives = list_archives(folder)
-    noted, doubted = _read_index(folder)
+    noted, doubted = _parse_index(_read_index(folder))
     histories: list[History] = []
     for archive in archives:
         number = noted.get(archive.path.name)
@@ -85,20 +88,24 @@ def format_index(histories: Sequence[History]) -> str:
 
 def list_lost_ends(folder: Path, history: History, *, is_newest: bool) -> list[str]:
     """Return a sentence for each archive that the index has after the end of a history. Retention removes none such."""
+    noted, _ = _parse_index(_read_index(folder).rpartition("\n")[0])
     return [
         f"{name} is missing: {INDEX_NAME} lists it after the last archive of timeline {history.number}"
-        for name, number in _read_index(folder)[0].items()
+        for name, number in noted.items()
         if name > history.archives[-1].path.name and (is_newest or number == history.number)
         if parse_name(Path(name)) and not (folder / name).exists()
     ]
 
 
-def _read_index(folder: Path) -> tuple[dict[str, int], set[str]]:
-    """Return the history of each file name, and the names that are doubted."""
+def _read_index(folder: Path) -> str:
     try:
-        text = (folder / INDEX_NAME).read_text(errors="replace")
+        return (folder / INDEX_NAME).read_text(errors="replace")
     except FileNotFoundError:
-        return {}, set()
+        return ""
+
+
+def _parse_index(text: str) -> tuple[dict[str, int], set[str]]:
+    """Return the history of each file name, and the names that are doubted."""
     lines = _LINE.findall(text)
     return {name: int(number) for number, name, _ in lines}, {name for _, name, mark in lines if mark}
 

@@ -40,7 +40,7 @@ from etcdkit.admin.archive.lineage import (
 )
 from etcdkit.admin.backup.retention import Retention, list_last_with_v2
 from etcdkit.admin.errors import AdminError, FileError, file_errors
-from etcdkit.base.disk.files import replace_file
+from etcdkit.base.disk.files import open_private, replace_file
 from etcdkit.base.host import system
 
 # Archives contain all keys and the password hashes of all users.
@@ -120,12 +120,15 @@ class BackupFolder:
         archive = Archive(time_ms, base, revision, self.path / archive_name(time_ms, base, revision))
         append_archive(histories, archive, verdict)
         with reported(self.path):
-            replace_file(self.path / INDEX_NAME, format_index(histories).encode())
+            replace_file(self.path / INDEX_NAME, format_index(histories).removesuffix("\n").encode())
             if is_marked:
                 pending_mark(archive.path).touch(FILE_MODE)
             system.fsync(self._descriptor)
             os.rename(part, archive.path)
             system.fsync(self._descriptor)
+        # The archive is saved, also if this fails. Only its loss would go unnoticed, until the next one is saved.
+        with suppress(OSError), open(self.path / INDEX_NAME, "ab", opener=open_private) as index:
+            index.write(b"\n")
         return archive
 
     def remove_outdated(self, retention: Retention, log: AdminLog, *, keeps_v2: bool = True) -> None:

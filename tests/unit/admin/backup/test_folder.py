@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from contextlib import closing
 from pathlib import Path
 
@@ -11,6 +12,7 @@ from etcdkit.admin import AdminError
 from etcdkit.admin.access import DEFAULT_LOG
 from etcdkit.admin.archive.folder import append_digest
 from etcdkit.admin.archive.lineage import ENDED, SAME
+from etcdkit.admin.archive.overview import list_gaps
 from etcdkit.admin.backup.folder import BackupFolder
 from etcdkit.admin.backup.retention import Retention
 from etcdkit.storage.bolt.v2_trailer import encode_trailer
@@ -46,6 +48,40 @@ def test_one_process_writes_and_the_next_one_cleans_up(tmp_path: Path) -> None:
     BackupFolder(tmp_path).close()
 
     assert not folder.part("full").exists()
+
+
+def publish(folder, revision):
+    folder.part("full").touch()
+    return folder.publish(folder.part("full"), None, revision)
+
+
+def test_an_archive_is_not_missing_before_it_has_its_name(tmp_path, monkeypatch):
+    """A restore may read the folder at that moment, and a kill leaves it so."""
+    gaps, rename = [], os.rename
+
+    def look_and_rename(*paths):
+        gaps.append(list(list_gaps(folder.histories())))
+        rename(*paths)
+
+    with closing(BackupFolder(tmp_path)) as folder:
+        publish(folder, 5)
+        monkeypatch.setattr(os, "rename", look_and_rename)
+        publish(folder, 6)
+
+    assert gaps == [[]]
+
+
+def test_the_loss_of_the_newest_archive_is_noticed_until_it_is_back(tmp_path):
+    with closing(BackupFolder(tmp_path)) as folder:
+        publish(folder, 5)
+        newest = publish(folder, 6).path
+
+        newest.unlink()
+        [gap] = list_gaps(folder.histories())
+        newest.touch()
+
+        assert gap.startswith(f"{newest.name} is missing")
+        assert not list(list_gaps(folder.histories()))
 
 
 TRAILERS = {"keys": encode_trailer(b"{}"), "withheld": encode_trailer(b"", is_withheld=True), "none": b""}
