@@ -1,5 +1,6 @@
 """What a mirror does about keys that only the destination has."""
 
+import threading
 from contextlib import closing
 
 import pytest
@@ -9,7 +10,7 @@ from etcdkit.admin.errors import AdminError
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run
 from etcdkit.testing import EtcdServer
-from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 
 @pytest.fixture(scope="module")
@@ -51,6 +52,11 @@ def test_extra_keys_are_refused_until_a_flag_decides(servers, clients, flag, kep
 
     make_mirror(*servers, "--dest-prefix=b/", flag)
     assert content(clients[1]) == dict.fromkeys(["a/7", "c", *kept], "old") | {f"b/{n}": "new" for n in "12345"}
+
+
+def test_the_printing_of_counts_ends_with_the_command(servers, clients):
+    make_mirror(*servers)
+    wait_until(lambda: "mirror counts" not in [each.name for each in threading.enumerate()], "the thread's end")
 
 
 def test_a_rerun_needs_a_flag_only_if_it_would_miss_a_deletion(servers, clients):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from time import sleep
 from typing import Final
 
 from etcdkit.admin.mirror import ExtraKeys, MirrorJob
@@ -35,8 +34,14 @@ def run(session: Session) -> None:
         new_prefix=new_prefix,
         changes_max=session.flags.integer("max-txn-ops"),
     )
-    threading.Thread(target=print_counts, args=(mirror, COUNT_SECONDS), daemon=True).start()
-    mirror.run(session.flags.integer("rev"), extra_keys)
+    is_over = threading.Event()
+    threading.Thread(target=print_counts, args=(mirror, is_over), name="mirror counts", daemon=True).start()
+    try:
+        mirror.run(session.flags.integer("rev"), extra_keys)
+    finally:
+        is_over.set()
+        source.close()
+        destination.close()
 
 
 def choose_prefix(flags: ParsedFlags) -> bytes:
@@ -58,8 +63,7 @@ def choose_extra_keys(flags: ParsedFlags) -> ExtraKeys:
     return ExtraKeys.KEEP if keeps else ExtraKeys.REFUSE
 
 
-def print_counts(mirror: MirrorJob, seconds: float) -> None:
+def print_counts(mirror: MirrorJob, is_over: threading.Event) -> None:
     """Print how many keys were copied, again and again."""
-    while True:
-        sleep(seconds)
+    while not is_over.wait(COUNT_SECONDS):
         print(mirror.copied, flush=True)
