@@ -34,7 +34,10 @@ class _Descriptor(io.FileIO):
                 if error.errno in (errno.EPIPE, errno.EINVAL):  # Both mean a closed pipe. There is no SIGPIPE.
                     os._exit(1)
             elif isinstance(error, BrokenPipeError):
-                signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+                try:
+                    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+                except ValueError:  # This is not the main thread. A shell shows the same code for the signal.
+                    os._exit(128 + signal.SIGPIPE)
                 os.kill(os.getpid(), signal.SIGPIPE)
                 raise
             # Usually a full disk. The exit code tells scripts that the output is incomplete.

@@ -41,6 +41,16 @@ def test_a_closed_output_ends_the_process_silently(name: str, descriptor: int) -
     assert not out and not err
 
 
+def test_a_closed_output_ends_the_process_from_another_thread_too():
+    reader, writer = os.pipe()
+    os.close(reader)
+    code = f"{BEGIN}import threading; threading.Thread(target=lambda: print(1, flush=True)).start()"
+    done = subprocess.run([sys.executable, "-c", code], stdout=writer, stderr=subprocess.PIPE, check=False)
+    os.close(writer)
+
+    assert (done.returncode, done.stderr) == (128 + signal.SIGPIPE, b"")
+
+
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="no /dev/full here")
 @pytest.mark.parametrize("tool", ["etcdctl", "etcdutl"])
 def test_a_full_disk_is_told_in_one_line(tool: str) -> None:
