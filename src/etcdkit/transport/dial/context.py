@@ -4,7 +4,8 @@ Where OpenSSL and Go differ, Go's rule holds:
 
     host names          `names` compares them: `*.etcd` is valid, and a common name is no host name
     chains              an intermediate CA may be the trusted one, key ids are optional, and see `chains`
-    CAs of one name     OpenSSL tries only one. Each gets a fallback context, with which `handshake` dials again
+    CAs of one name     OpenSSL tries only one. Each in a CA file gets a fallback context, with which `handshake`
+                        dials again
 
 In these cases OpenSSL's rule holds, so upstream members and clients may judge a certificate differently:
 

@@ -12,6 +12,7 @@ import os
 import ssl
 import sys
 from contextlib import suppress
+from functools import lru_cache
 from typing import Final
 
 from etcdkit.base.certificates.pem import PEM_BYTES_MAX, read_blocks
@@ -33,15 +34,22 @@ def load_host_cas(context: ssl.SSLContext) -> None:
     if not paths:
         context.load_default_certs()
     # What is not usable adds no CA. It must not hide the others, nor stop a member that needs none of them.
-    contents = set()  # Most files are listed twice: under their name, and under their hash.
+    contents = []
     for path in paths:
         with suppress(OSError), open(path, "rb") as file:
-            contents.add(file.read(PEM_BYTES_MAX))
-    # As in Go, a block with header fields is no certificate.
-    blocks = {block for content in contents for block in read_blocks(content) if block and b":" not in block}
-    for block in sorted(blocks):
+            contents.append(file.read(PEM_BYTES_MAX))
+    # Most files are listed twice: under their name, and under their hash.
+    for block in _find_blocks(tuple(dict.fromkeys(contents))):
         with suppress(ssl.SSLError):
-            context.load_verify_locations(cadata=block.decode())
+            context.load_verify_locations(cadata=block)
+
+
+@lru_cache(maxsize=1)  # This takes most of the time, and each new client needs it.
+def _find_blocks(contents: tuple[bytes, ...]) -> tuple[str, ...]:
+    """Keep the order: of CAs with one name and no key ids, OpenSSL tries only the first."""
+    blocks = (block for content in contents for block in read_blocks(content))
+    # As in Go, a block with header fields is no certificate.
+    return tuple(dict.fromkeys(block.decode() for block in blocks if block and b":" not in block))
 
 
 def _list_files() -> list[str]:
@@ -50,5 +58,5 @@ def _list_files() -> list[str]:
     paths = [named_bundle] if named_bundle else [path for path in BUNDLES if os.path.exists(path)][:1]
     for folder in named_folders.split(":") if named_folders else FOLDERS:
         with suppress(OSError), os.scandir(folder) as entries:
-            paths += filter(os.path.isfile, (entry.path for entry in entries))
+            paths += filter(os.path.isfile, sorted(entry.path for entry in entries))
     return paths

@@ -1,6 +1,7 @@
 """Without a CA file, the host's CAs are trusted, whichever list the build of Python has."""
 
 import ssl
+from types import SimpleNamespace
 
 import pytest
 
@@ -68,6 +69,26 @@ def test_a_damaged_certificate_hides_no_other_one(bundle, tmp_path, damage):
     bundle.write_text(f"-----BEGIN CERTIFICATE-----\n{damage}\n-----END CERTIFICATE-----\n{company}")
 
     assert list_trusted() == [company]
+
+
+@pytest.mark.parametrize("reverse", [False, True])
+def test_the_bundle_is_loaded_first_and_in_its_order(bundle, tmp_path, reverse):
+    """Of CAs with one name and no key ids, OpenSSL tries only the first."""
+    first, second, left_over = sorted((make_ca(tmp_path / name).read_text() for name in "abc"), reverse=reverse)
+    bundle.write_text(first + second)
+    (tmp_path / "certs").mkdir()
+    (tmp_path / "certs/ca.crt.old").write_text(left_over)
+    loaded = []
+
+    host_cas.load_host_cas(SimpleNamespace(load_verify_locations=lambda cadata: loaded.append(cadata)))
+
+    assert loaded == [first, second, left_over]
+
+
+def test_a_later_context_sees_a_changed_bundle(bundle, tmp_path):
+    for name in ("old", "new"):
+        bundle.write_text(make_ca(tmp_path / name).read_text())
+        assert list_trusted() == [bundle.read_text()]
 
 
 def test_an_empty_bundle_adds_no_ca(bundle):
