@@ -260,6 +260,7 @@ class Server:
             tasks=self.tasks,
             schedule=self.schedule,
             reserve=self.budget.reserve,
+            hand_over_instead=lambda: self.cluster.leader_placement.avoid_sending_copy(),
             on_restored=self._on_restored,
         )
 
@@ -366,6 +367,7 @@ class Server:
             request_ids=self.request_ids,
             tasks=self.tasks,
             member_id=self.member_id,
+            has_copy=lambda: self.store_trust.is_unconfirmed_copy,
         )
         self.upkeep = Upkeep(
             environment,

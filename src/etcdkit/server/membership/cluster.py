@@ -12,6 +12,7 @@ publish             this member's name and client URLs
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from typing import Final
 
 from etcdkit.base.behavior import BEHAVIORS
@@ -61,6 +62,7 @@ class ClusterAdministration:
         request_ids: RequestIdGenerator,
         tasks: TaskOwner,
         member_id: int,
+        has_copy: Callable[[], bool],
     ) -> None:
         loop, log, fetch = environment.loop, environment.log, environment.fetch
         timeout_seconds = settings.request_timeout_seconds
@@ -70,6 +72,7 @@ class ClusterAdministration:
         self._has_told_of_newer = False
         self._membership = membership
         self._member_id = member_id
+        self._has_copy = has_copy
         self._log = log
         self._has_leader = asyncio.Event()
         self.reconfiguration = Reconfiguration(
@@ -123,6 +126,7 @@ class ClusterAdministration:
             raft_loop=raft_loop,
             transfer=transfer,
             wait_quorum=self._service.wait_quorum,
+            has_copy=self._has_copy,
             tasks=tasks,
         )
 

@@ -1,7 +1,7 @@
 """Leader placement: a leader hands over if it has --avoid-leadership, or if its disk is slow or frozen.
 
     rank 0   fit to lead; also each member that has no rank to tell, such as Go's etcd
-         1   avoids leadership
+         1   avoids leadership, or has an unconfirmed copy as its store
          2   slow disk
          3   both
 
@@ -16,6 +16,9 @@ one. So the lead cannot go round in circles while the ranks stay. Against ranks 
 
 A disk is frozen if the others commit entries, and the leader has written none for an election timeout. That leader
 still sends heartbeats, but cannot renew leases. Any rank is better, so it asks for none.
+
+After a self-repair, a member's log begins at the donor's snapshot. As the leader, it would replace the store of each
+follower that lacks one older entry, and so the only witness of a diverged donor. So it first tries to hand over.
 
 In each case, the successor must pass `quorum_probe`. Failed probes and transfers are retried with backoff.
 """
@@ -57,6 +60,8 @@ PROBE_PAUSE_SECONDS_FIRST: Final = 0.5
 PROBE_PAUSE_SECONDS_MAX: Final = 8.0
 # A successor writes the rest of the log, and then its new term; the voters write their votes.
 TRANSFER_WRITES: Final = 3
+# If no voter takes over in this time, the copy is sent: the quorum may depend on that follower.
+COPY_LOOKS: Final = 10
 # After so long without an attempt, the pause is short again.
 QUIET_SECONDS: Final = 300.0
 
@@ -122,6 +127,7 @@ class LeaderPlacement:
         raft_loop: RaftLoop,
         transfer: LeaderTransfer,
         wait_quorum: Callable[[], Awaitable[object]],
+        has_copy: Callable[[], bool],
         tasks: TaskOwner,
     ) -> None:
         self._clock, self._fetch = environment.loop.time, environment.fetch
@@ -130,6 +136,7 @@ class LeaderPlacement:
         self._membership = membership
         self._raft = raft
         self._transfer = transfer
+        self._has_copy = has_copy
         self._tasks = tasks
         self._probe = QuorumProbe(
             raft,
@@ -156,7 +163,8 @@ class LeaderPlacement:
     @property
     def told_rank(self) -> int:
         """The rank for other members. Invariant: not below the one on which this member acts."""
-        return self._rank(is_slow=self._disk.slow_looks > 0 or self._clock() < self._held_until)
+        rank = self._rank(is_slow=self._disk.slow_looks > 0 or self._clock() < self._held_until)
+        return rank | AVOIDS if self._has_copy() else rank
 
     def _rank(self, *, is_slow: bool) -> int:
         return AVOIDS * self._settings.avoid_leadership + SLOW * is_slow
@@ -170,6 +178,18 @@ class LeaderPlacement:
                 self._consider(rank, "slow disk", self._disk.write_seconds)
             elif rank:
                 self._consider(rank, "--avoid-leadership", None)
+
+    async def avoid_sending_copy(self) -> bool:
+        """Call it when a follower needs a snapshot. Return whether this member has stopped leading instead."""
+        term = self._raft.term
+        for _ in range(COPY_LOOKS):
+            if not self._has_copy():
+                break
+            self._consider(AVOIDS, "unconfirmed copy", None)
+            await asyncio.sleep(LOOK_SECONDS)
+            if not self._raft.is_leader or self._raft.term != term:
+                return True
+        return False
 
     def tick(self) -> None:
         """Look for a frozen disk."""

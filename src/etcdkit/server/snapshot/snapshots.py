@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Final
@@ -52,11 +52,13 @@ class Snapshots:
         tasks: TaskOwner,
         schedule: TaskSchedule,
         reserve: Reserve,
+        hand_over_instead: Callable[[], Awaitable[bool]],
         on_restored: Callable[[], None],
     ) -> None:
         """`on_restored` is called after a snapshot of the leader replaced the state."""
         self._replay = replay
         self._tasks = tasks
+        self._hand_over_instead = hand_over_instead
         self.installing = 0  # received snapshots that are being installed
         self.was_interrupted = False  # the member stops, and an installation was cancelled
         self._sender = SnapshotSender(
@@ -151,7 +153,11 @@ class Snapshots:
     # -- called by the raft loop
 
     def send(self, message: Message, /) -> None:
-        self._tasks.start(self._sender.send(message))
+        self._tasks.start(self._send(message))
+
+    async def _send(self, message: Message) -> None:
+        if not await self._hand_over_instead():
+            await self._sender.send(message)
 
     def install(self, write: Write, done: Callable[[], None], /) -> None:
         self._tasks.start(self._install(write, done))
