@@ -87,6 +87,7 @@ def test_a_snapshot_that_ends_half_way_leaves_no_child(tmp_path: Path, ending: s
             await anext(responses)
             job: Any = member.backend._jobs._jobs[0]
             if ending == "client":
+                job._child.process.send_signal(signal.SIGSTOP)  # or it may end by the closed stream before the kill
                 await responses.aclose()
             else:
                 job._child.process.kill()
