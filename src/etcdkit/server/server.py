@@ -260,7 +260,7 @@ class Server:
             tasks=self.tasks,
             schedule=self.schedule,
             reserve=self.budget.reserve,
-            hand_over_instead=lambda: self.cluster.leader_placement.avoid_sending_copy(),
+            hand_over_instead=lambda follower_id: self.cluster.leader_placement.avoid_sending_copy(follower_id),
             on_restored=self._on_restored,
         )
 

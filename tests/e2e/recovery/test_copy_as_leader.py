@@ -4,6 +4,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from tests.support.faults.repairs import (
+    FLAGS,
     UNCONFIRMED,
     accept_store,
     break_store,
@@ -50,9 +51,11 @@ def let_a_copy_lead(cluster):
         wait_until(does_copy_lead, ignoring=EtcdError)
 
 
-def test_the_only_right_store_is_not_replaced_by_a_copy_of_a_diverged_one(cluster):
+@pytest.mark.parametrize("donor_flags", [[], ["--avoid-leadership"]], ids=["plain", "avoiding"])
+def test_the_only_right_store_is_not_replaced_by_a_copy_of_a_diverged_one(cluster, donor_flags):
     copy, donor, right = cluster.members
     diverge(donor)
+    donor.flags = [*FLAGS, *donor_flags]
     donor.start()
     let_a_copy_lead(cluster)
 
@@ -63,15 +66,16 @@ def test_the_only_right_store_is_not_replaced_by_a_copy_of_a_diverged_one(cluste
     assert old_store_of(copy).exists() and not right.count(GOT_SNAPSHOT)
 
 
-def test_the_copy_is_sent_if_no_other_member_can_lead(cluster):
+def test_the_copy_is_sent_at_once_if_the_quorum_needs_the_follower(cluster):
     copy, donor, behind = cluster.members
     let_a_copy_lead(cluster)
     donor.stop()
+    wait_until(lambda: copy.count("stepped down to follower"))
 
     behind.start()
 
     assert len(read_keys(cluster, behind)) == 26
-    assert behind.count(GOT_SNAPSHOT) and copy.count("sent merged snapshot")
+    assert behind.count(GOT_SNAPSHOT) and not copy.count(HANDS_OVER)
 
 
 def test_an_accepted_copy_does_not_hand_over(cluster):

@@ -1,7 +1,7 @@
 """Leader placement: a leader hands over if it has --avoid-leadership, or if its disk is slow or frozen.
 
     rank 0   fit to lead; also each member that has no rank to tell, such as Go's etcd
-         1   avoids leadership, or has an unconfirmed copy as its store
+         1   avoids leadership
          2   slow disk
          3   both
 
@@ -18,7 +18,8 @@ A disk is frozen if the others commit entries, and the leader has written none f
 still sends heartbeats, but cannot renew leases. Any rank is better, so it asks for none.
 
 After a self-repair, a member's log begins at the donor's snapshot. As the leader, it would replace the store of each
-follower that lacks one older entry, and so the only witness of a diverged donor. So it first tries to hand over.
+follower that lacks one older entry, and so the only witness of a diverged donor. So while its store is an unconfirmed
+copy, it first tries to hand over, as if its disk were slow. It sends at once if the quorum needs that follower.
 
 In each case, the successor must pass `quorum_probe`. Failed probes and transfers are retried with backoff.
 """
@@ -38,6 +39,7 @@ from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.environment import Environment
 from etcdkit.server.membership.leader_transfer import LeaderTransfer
+from etcdkit.server.membership.quorum_checks import voters_of
 from etcdkit.server.membership.quorum_probe import QuorumProbe
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members import ClusterMembership, Member
@@ -60,7 +62,7 @@ PROBE_PAUSE_SECONDS_FIRST: Final = 0.5
 PROBE_PAUSE_SECONDS_MAX: Final = 8.0
 # A successor writes the rest of the log, and then its new term; the voters write their votes.
 TRANSFER_WRITES: Final = 3
-# If no voter takes over in this time, the copy is sent: the quorum may depend on that follower.
+# If no voter has taken over after so many looks, the copy is sent.
 COPY_LOOKS: Final = 10
 # After so long without an attempt, the pause is short again.
 QUIET_SECONDS: Final = 300.0
@@ -163,8 +165,7 @@ class LeaderPlacement:
     @property
     def told_rank(self) -> int:
         """The rank for other members. Invariant: not below the one on which this member acts."""
-        rank = self._rank(is_slow=self._disk.slow_looks > 0 or self._clock() < self._held_until)
-        return rank | AVOIDS if self._has_copy() else rank
+        return self._rank(is_slow=self._disk.slow_looks > 0 or self._clock() < self._held_until)
 
     def _rank(self, *, is_slow: bool) -> int:
         return AVOIDS * self._settings.avoid_leadership + SLOW * is_slow
@@ -179,17 +180,22 @@ class LeaderPlacement:
             elif rank:
                 self._consider(rank, "--avoid-leadership", None)
 
-    async def avoid_sending_copy(self) -> bool:
+    async def avoid_sending_copy(self, follower_id: int) -> bool:
         """Call it when a follower needs a snapshot. Return whether this member has stopped leading instead."""
         term = self._raft.term
         for _ in range(COPY_LOOKS):
-            if not self._has_copy():
+            if not (self._has_copy() and self._has_quorum_without(follower_id)):
                 break
-            self._consider(AVOIDS, "unconfirmed copy", None)
+            self._consider(SLOW, "unconfirmed copy", None)
             await asyncio.sleep(LOOK_SECONDS)
             if not self._raft.is_leader or self._raft.term != term:
                 return True
         return False
+
+    def _has_quorum_without(self, follower_id: int) -> bool:
+        """Return whether other voters are connected, and are a quorum together with this member."""
+        others = set(self._transfer.rank_voters()) - {self._raft.id, follower_id}
+        return bool(others) and 2 * (len(others) + 1) > len(voters_of(self._membership.get_members()))
 
     def tick(self) -> None:
         """Look for a frozen disk."""

@@ -52,7 +52,7 @@ class Snapshots:
         tasks: TaskOwner,
         schedule: TaskSchedule,
         reserve: Reserve,
-        hand_over_instead: Callable[[], Awaitable[bool]],
+        hand_over_instead: Callable[[int], Awaitable[bool]],
         on_restored: Callable[[], None],
     ) -> None:
         """`on_restored` is called after a snapshot of the leader replaced the state."""
@@ -156,7 +156,7 @@ class Snapshots:
         self._tasks.start(self._send(message))
 
     async def _send(self, message: Message) -> None:
-        if not await self._hand_over_instead():
+        if not await self._hand_over_instead(message.to):
             await self._sender.send(message)
 
     def install(self, write: Write, done: Callable[[], None], /) -> None:
