@@ -1,8 +1,8 @@
 """Ends a repair: compares the running member's hash with its witnesses', and only then deletes the old store.
 
 Clients wait for the first comparison: up to five seconds, or three election timeouts if that is longer. An unconfirmed
-member still takes part in Raft. As the leader, it sends a copy to a follower only if no other voter takes over: see
-`leader_placement`. That follower then agrees with the donor, even if the donor has diverged.
+member still takes part in Raft. As the leader, it sends a copy to a follower only if the quorum needs that follower,
+or if no other voter takes over: see `leader_placement`. The follower then agrees with the donor, even a diverged one.
 """
 
 from __future__ import annotations

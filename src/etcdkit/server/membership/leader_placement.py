@@ -39,7 +39,7 @@ from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.environment import Environment
 from etcdkit.server.membership.leader_transfer import LeaderTransfer
-from etcdkit.server.membership.quorum_checks import voters_of
+from etcdkit.server.membership.quorum_checks import quorum_of, voters_of
 from etcdkit.server.membership.quorum_probe import QuorumProbe
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members import ClusterMembership, Member
@@ -195,7 +195,7 @@ class LeaderPlacement:
     def _has_quorum_without(self, follower_id: int) -> bool:
         """Return whether other voters are connected, and are a quorum together with this member."""
         others = set(self._transfer.rank_voters()) - {self._raft.id, follower_id}
-        return bool(others) and 2 * (len(others) + 1) > len(voters_of(self._membership.get_members()))
+        return bool(others) and len(others) + 1 >= quorum_of(len(voters_of(self._membership.get_members())))
 
     def tick(self) -> None:
         """Look for a frozen disk."""

@@ -44,7 +44,7 @@ def load_host_cas(context: ssl.SSLContext) -> None:
             context.load_verify_locations(cadata=block)
 
 
-@lru_cache(maxsize=1)  # This takes most of the time, and each new client needs it.
+@lru_cache(maxsize=1)  # Each new client needs it, and the files rarely change.
 def _find_blocks(contents: tuple[bytes, ...]) -> tuple[str, ...]:
     """Keep the order: of CAs with one name and no key ids, OpenSSL tries only the first."""
     blocks = (block for content in contents for block in read_blocks(content))
