@@ -36,8 +36,9 @@ from etcdkit.server.metrics.source import PAUSE_BUCKETS, Histograms
 
 # Shorter ones cannot be told from the time that a busy machine gives to other processes.
 PAUSE_SECONDS: Final = 0.02
-# A slow disk can make every turn long: the same work is logged at most this often.
+# A slow disk can make every turn long: the same work is logged at most this often, unless it gets much worse.
 LOGGED_SECONDS: Final = 10.0
+WORSE_FACTOR: Final = 2
 # Shorter waits of the process are normal on a busy machine. This is the default interval of heartbeats.
 WAITING_SECONDS_MIN: Final = 0.1
 WAITING_FOR_CORE: Final = "waiting for a core"
@@ -53,7 +54,7 @@ class Pauses:
         self._histograms = histograms  # those that /metrics shows
         self._log = log
         self._clock = clock
-        self._logged_at: dict[str, float] = {}
+        self._logged: dict[str, tuple[float, float]] = {}  # by work: the time of its last line, and the pause in it
         self.total_seconds = 0.0  # of all pauses
         self.next_tick_at = 0.0  # loop time at which a periodic task wakes the member; the watchdog checks then, too
 
@@ -73,8 +74,9 @@ class Pauses:
             self._histograms[(work,)] = Histogram(PAUSE_BUCKETS)
         self._histograms[(work,)].observe(seconds)
         now = self._clock()
-        if now - self._logged_at.get(work, -LOGGED_SECONDS) < LOGGED_SECONDS:
+        logged_at, logged_seconds = self._logged.get(work, (now, 0.0))
+        if now - logged_at < LOGGED_SECONDS and seconds < WORSE_FACTOR * logged_seconds:
             return
-        self._logged_at[work] = now
+        self._logged[work] = (now, seconds)
         place = {"where": where} if where else {}
         log_warn(self._log, text, work=work, took=Duration(seconds), **place)

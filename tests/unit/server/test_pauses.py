@@ -31,6 +31,14 @@ def test_long_work_is_counted_and_logged_now_and_then() -> None:
     assert [(line["work"], line["took"]) for line in lines.lines] == [("compaction", "50ms"), ("compaction", "70ms")]
 
 
+def test_a_short_pause_does_not_hide_a_long_one():
+    lines = Lines()
+    pauses = Pauses({}, logger_with(lines), lambda: 100.0)
+    for seconds in (0.3, 8.0, 0.7, 9.0):
+        pauses.note("reads from the disk", seconds)
+    assert [line["took"] for line in lines.lines] == ["300ms", "8s"]
+
+
 def test_work_is_not_blamed_for_the_wait_for_a_core():
     histograms, lines = {}, Lines()
     now = waited = 0.0
