@@ -27,6 +27,8 @@ pytestmark = pytest.mark.skipif(not os.environ.get("ETCDKIT_LARGE_CLUSTER"), rea
 FLAGS = [f"--quota-backend-bytes={QUOTA_BYTES}"]
 # Three stores, a corrupt one, and the room that a leader leaves when it keeps its log on disk.
 STORES_ON_DISK = 5
+# Until the compaction, the updates add to each store and to its log.
+GROWTH = 1.2
 PAGE_KEYS = 10_000
 READY = "ready to serve client requests"
 
@@ -126,7 +128,7 @@ class Routine:
 @pytest.mark.timeout(2 * STEP_SECONDS_MAX)
 def test_the_leader_keeps_its_role(tmp_path):
     scale = LARGEST_SCALES[0]
-    share = min(1, shutil.disk_usage(tmp_path).free / (STORES_ON_DISK * scale.store_bytes))
+    share = min(1, shutil.disk_usage(tmp_path).free / (STORES_ON_DISK * GROWTH * scale.store_bytes))
     scale = dataclasses.replace(scale, pods=int(share * scale.pods))
     with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=FLAGS) as cluster:
         with BlockingChannel(cluster.members[0].endpoint) as channel:
