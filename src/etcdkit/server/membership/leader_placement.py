@@ -34,7 +34,7 @@ from typing import Final, Protocol
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info
 from etcdkit.base.loop.tasks import TaskOwner
-from etcdkit.raft.progress import REPLICATE
+from etcdkit.raft.progress import REPLICATE, SNAPSHOT
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.environment import Environment
@@ -193,8 +193,9 @@ class LeaderPlacement:
         return False
 
     def _has_quorum_without(self, follower_id: int) -> bool:
-        """Return whether other voters are connected, and are a quorum together with this member."""
-        others = set(self._transfer.rank_voters()) - {self._raft.id, follower_id}
+        """Return whether the other connected voters that need no snapshot are a quorum together with this member."""
+        waiting = {each for each, progress in self._raft.status().progress.items() if progress.state == SNAPSHOT}
+        others = set(self._transfer.rank_voters()) - waiting - {self._raft.id, follower_id}
         return bool(others) and len(others) + 1 >= quorum_of(len(voters_of(self._membership.get_members())))
 
     def tick(self) -> None:
