@@ -95,6 +95,7 @@ class LoneStore:
     def _open_watches(self) -> None:
         rng, progress_seconds = self._rng, PROGRESS_SECONDS * self._slowness
         fragment_bytes, backlog_bytes = rng.choice((2000, 2 << 20)), rng.choice((100, 1 << 20, 16 << 20))
+        read_seconds = rng.choice((0.0, 0.05, 0.5))  # of the disk
         self._watchable = WatchableStore(
             self._store,
             cluster_id=1,
@@ -103,6 +104,7 @@ class LoneStore:
             progress_interval_seconds=progress_seconds,
             random=as_any(rng),
             get_term=lambda: 3,
+            stopwatch=lambda: self._store.disk_reads * read_seconds,
             backlog_bytes_max=backlog_bytes,
         )
         member = WatchedMember(

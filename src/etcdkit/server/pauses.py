@@ -8,7 +8,7 @@ Long tasks run in slices. The goal is a pause below 20 ms at one million keys, a
 `make bench ARGS="--only pauses"` measures it. These are known to take longer:
 
   * A disk stall during a read of the store, or during a small write. Later syncs move to a thread.
-  * Many single values that are not in the page cache: in one transaction, or for `prev_kv` of one revision.
+  * Many single values that are not in the page cache: in one transaction, or up to 0.2 s for watches with `prev_kv`.
   * A bulk load with large transactions, and a snapshot of five million keys.
   * With tens of thousands of leases: listing them or their keys, and becoming the leader.
   * Parsing a request with a million items or escapes.

@@ -333,6 +333,7 @@ class Server:
             progress_interval_seconds=settings.progress_notify_seconds,
             random=environment.random,
             get_term=lambda: self.state.applier.term,
+            stopwatch=environment.stopwatch,
             backlog_bytes_max=self.budget.backlog_bytes_max,
         )
         self.state.applier.pause_slices_while(self.watches.has_unsent_revisions)

@@ -6,7 +6,7 @@
 An outbox holds the responses since the caller last took them: those of one turn. Responses beyond its limit are not
 made: their watchers are detached and reported in `late`, to be synced on their own. If an outbox is empty, at least one
 watcher gets its response, however large it is, so every watcher advances. Bodies that join several events have a common
-limit, too, and so have previous values: beyond it, watchers are synced on their own.
+limit, too, and so have previous values and the wait for them: beyond it, watchers are synced on their own.
 
 The header of a response with events has a revision up to which the watcher then has all events, because clients resume
 after it. That is the current revision only once the watcher has caught up.
@@ -98,11 +98,11 @@ class Delivery:
                 if len(events) > 1 and joined_bytes > JOINED_BYTES_MAX:
                     self._defer(buckets, events[0].revision, batch)
                     continue
-                if bits & PREV_KV and len(changes) > 1:
+                if bits & PREV_KV and (len(changes) > 1 or self._source.is_step_overdue):
                     if not _has_receiver(buckets, batch):
                         continue
                     count = 0
-                    if previous_bytes <= PREVIOUS_BYTES_MAX:
+                    if previous_bytes <= PREVIOUS_BYTES_MAX and not self._source.is_step_overdue:
                         count, size = load_previous(events, bits, self._source, OUTBOX_BYTES_MAX)
                         previous_bytes += size
                     if count < len(events):

@@ -84,6 +84,10 @@ class PreviousValues(Protocol):
     @property
     def disk_reads(self) -> int: ...
 
+    @property
+    def is_step_overdue(self) -> bool:
+        """Whether this step has waited for the disk so long that it must end."""
+
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         """See `ChangeSource`."""
 
@@ -169,7 +173,7 @@ def load_previous(
     """Load previous values, up to the end of the revision in which they reach a limit. 0 disk reads is no limit.
 
     A deletion of a few bytes can have a large one. Return the number of events, and the bytes that were newly loaded.
-    The events end before a revision that turns out to be large, so there may be none.
+    The events end before a revision that turns out to be large, or too slow for this step. So there may be none.
     """
     size = known_bytes = 0
     revision_start = size_before = 0
@@ -179,7 +183,7 @@ def load_previous(
             if size >= enough_bytes or 0 < enough_disk_reads <= source.disk_reads - disk_reads:
                 return at, size - known_bytes
             revision_start, size_before = at, size
-        elif size - size_before > LARGE_PREVIOUS_BYTES:
+        if size - size_before > LARGE_PREVIOUS_BYTES or (at and source.is_step_overdue):
             return revision_start, size - known_bytes
         if not bits & event.skip_bit:
             known_bytes += event.previous_bytes

@@ -6,11 +6,15 @@ a watcher needs several steps for it, and its values are the previous values of 
 A read is limited in bytes, because upstream's 1,000 revisions can hold 1.5 GB. Previous values have limits of their
 own, because a deletion of a few bytes can have a large one. A revision is never split, even for a watcher that accepts
 fragments.
+
+Previous values lie anywhere in the file, so each may cost several disk reads. To wait for them slows the writers, and
+so watchers keep up. But on a saturated disk, a batch takes seconds, and heartbeats stop. So a step has a time limit.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
+from collections.abc import Callable
 from operator import attrgetter
 from typing import Final
 
@@ -24,6 +28,8 @@ READ_REVISIONS_MAX: Final = 1000
 READ_CHANGES_MAX: Final = 1000
 # One read ends here, after a whole revision. With less, watchers at different revisions rarely share a read.
 READ_BYTES_MAX: Final = 4 << 20
+# Of a step that reads from the disk: a fifth of the default election timeout.
+COLD_STEP_SECONDS_MAX: Final = 0.2
 
 _revision_of = attrgetter("revision")
 
@@ -31,9 +37,12 @@ _revision_of = attrgetter("revision")
 class HistoryReader:
     """Implements `PreviousValues`."""
 
-    def __init__(self, source: ChangeSource, backlog: Backlog) -> None:
+    def __init__(self, source: ChangeSource, backlog: Backlog, stopwatch: Callable[[], float]) -> None:
         self._source = source
         self._backlog = backlog
+        self._stopwatch = stopwatch
+        self._step_began = 0.0
+        self._disk_reads_before_step = 0
         self._first = self._end = 0
         self._kept: list[Change] = []  # Invariant: all changes of the revisions [_first, _end).
         self._kept_by_key: dict[bytes, list[Change]] = {}  # empty until it is needed
@@ -64,6 +73,14 @@ class HistoryReader:
     @property
     def disk_reads(self) -> int:
         return self._source.disk_reads
+
+    def begin_step(self) -> None:
+        self._step_began, self._disk_reads_before_step = self._stopwatch(), self.disk_reads
+
+    @property
+    def is_step_overdue(self) -> bool:
+        is_cold = self.disk_reads != self._disk_reads_before_step
+        return is_cold and self._stopwatch() - self._step_began >= COLD_STEP_SECONDS_MAX
 
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         if self._first <= revision < self._end and revision >= self._source.oldest_watchable:

@@ -16,7 +16,7 @@ from typing import Final
 from etcdkit.state.mvcc.answer import SLICE_BYTES, Content, size_of
 from etcdkit.state.watch.event import PREV_KV, PreviousValues, Unit, UnitBuilder, WatchEvent
 
-# Events that are encoded between two yields: about 2 ms with their previous values. Fewer if they are large.
+# Events that are encoded between two yields: about 2 ms with their previous values. Fewer if they are large or slow.
 STEP_EVENTS: Final = 250
 # Previous values up to this size stay with their slice, for the other groups.
 KEPT_PREVIOUS_BYTES_MAX: Final = 8192
@@ -55,7 +55,7 @@ class LargeRevision:
                     self.postponed.add(group)
                     chunks = []
             self._step_events += 1
-            if self._step_events >= STEP_EVENTS or self._step_bytes >= SLICE_BYTES:
+            if self._step_events >= STEP_EVENTS or self._step_bytes >= SLICE_BYTES or self._source.is_step_overdue:
                 self._add(group, chunks, bits)
                 chunks = []
                 self._step_events = self._step_bytes = 0

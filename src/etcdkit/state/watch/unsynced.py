@@ -45,7 +45,8 @@ from etcdkit.state.watch.watcher_group import WatcherGroup
 
 # Upstream's number for one round.
 SYNC_WATCHERS_MAX: Final = 512
-# Previous values that one step reads from the disk for a watcher.
+# Previous values that one step reads from the disk for a watcher, plus one for each change since the last step. Without
+# those, it would never catch up with the writes.
 PREVIOUS_DISK_READS_MAX: Final = 8
 # The most that one step puts into all outboxes together, so that it takes milliseconds.
 STEP_BYTES_MAX: Final = 16 << 20
@@ -88,6 +89,7 @@ class UnsyncedWatchers:
         self._jobs: deque[Iterator[None]] = deque()
         self._unsent = UnsentResponses()
         self._prefers_oldest = False
+        self._new_changes = 0  # since the last step, if watchers are queued
         self.unsent_revisions = 0
         self.compacted_count = 0  # watchers canceled by compaction since the last sync_step
 
@@ -115,6 +117,8 @@ class UnsyncedWatchers:
         self._watchers.append(watcher)
 
     def record(self, changes: Sequence[Change]) -> None:
+        if self._watchers:
+            self._new_changes += len(changes)
         if self._backlog.is_recording:
             self._backlog.append(changes)
 
@@ -401,6 +405,7 @@ class UnsyncedWatchers:
             self._jobs.append(self._watchers_job(members, first))
         elif members:
             self._move_watchers(members, changes, last)
+        self._new_changes = 0
 
     def _is_ready(self, watcher: Watcher) -> bool:
         """Return whether the watcher can get events now. If not, it is queued again, attached, canceled or dropped."""
@@ -435,6 +440,9 @@ class UnsyncedWatchers:
                 continue
             what = (watcher.key, watcher.range_end, watcher.bits, watcher.cursor)
             if what not in made:
+                if made and watcher.bits & PREV_KV and self._history.is_step_overdue:
+                    self._watchers.append(watcher)
+                    continue
                 events = by_key.select(watcher.key, watcher.range_end, watcher.cursor)
                 if events and watcher.stream.outbox_bytes >= OUTBOX_BYTES_HIGH:  # they would be encoded in vain
                     watcher.cursor = events[0].revision
@@ -466,7 +474,8 @@ class UnsyncedWatchers:
     def _encode(self, events: list[WatchEvent], bits: int, last: int) -> tuple[list[Unit], int]:
         """Return units, and the last revision that they cover: below `last` if previous values end the step."""
         if bits & PREV_KV:
-            count, _ = load_previous(events, bits, self._history, OUTBOX_BYTES_HIGH, PREVIOUS_DISK_READS_MAX)
+            disk_reads_max = PREVIOUS_DISK_READS_MAX + self._new_changes
+            count, _ = load_previous(events, bits, self._history, OUTBOX_BYTES_HIGH, disk_reads_max)
             if count < len(events):
                 return self._delivery.encode(events[:count], bits), events[count].revision - 1
         return self._delivery.encode(events, bits), last

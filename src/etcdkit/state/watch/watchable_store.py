@@ -1,4 +1,4 @@
-"""The watchable store: turns changes of the store into responses for watch streams. No sockets or clocks.
+"""The watchable store: turns changes of the store into responses for watch streams. No sockets or timers.
 
     open_stream, create, cancel, request_progress, close_stream   requests of clients
     notify(changes)      once per applied batch: the changes above `revision`, in order
@@ -69,22 +69,23 @@ class WatchableStore:
         progress_interval_seconds: float,
         random: Random,
         get_term: Callable[[], int],
+        stopwatch: Callable[[], float],
         backlog_bytes_max: int = BACKLOG_BYTES_MAX,
     ) -> None:
         """`get_term` returns raft's term, for the headers of responses."""
         self._source = source
         self._index = WatcherGroup()
         self._backlog = Backlog(backlog_bytes_max)
-        history = HistoryReader(source, self._backlog)
+        self._history = HistoryReader(source, self._backlog, stopwatch)
         self._delivery = Delivery(
             self._index,
-            history,
+            self._history,
             cluster_id=cluster_id,
             member_id=member_id,
             fragment_bytes_max=fragment_bytes_max,
             get_term=get_term,
         )
-        self._catch_up = UnsyncedWatchers(self._index, self._delivery, source, self._backlog, history)
+        self._catch_up = UnsyncedWatchers(self._index, self._delivery, source, self._backlog, self._history)
         self._progress = ProgressNotifier(self._delivery, interval_seconds=progress_interval_seconds, random=random)
         self._streams: dict[int, Stream] = {}
         self._socket_checks: dict[Stream, Callable[[], bool]] = {}  # Invariant: only blocked streams.
@@ -271,6 +272,7 @@ class WatchableStore:
         """
         if not changes:
             return
+        self._history.begin_step()
         first = self._delivery.revision + 1
         if changes[0].revision < first:
             changes = [change for change in changes if change.revision >= first]
@@ -301,6 +303,7 @@ class WatchableStore:
 
     def sync_step(self) -> None:
         """Take one bounded step for slow streams and unsynced watchers. Write the output before the next step."""
+        self._history.begin_step()
         self._catch_up.step_job()
         self._catch_up.step_streams()
         self._take_late()

@@ -78,6 +78,7 @@ class World:
             progress_interval_seconds=600.0,
             random=self.rng,
             get_term=lambda: 3,
+            stopwatch=lambda: 0.0,
             backlog_bytes_max=self.budget.backlog_bytes_max,
         )
         self.api = WatchApi(self.watches, self.budget, loop=self.turns, has_leader=lambda: True)

@@ -101,6 +101,7 @@ class Server:
             progress_interval_seconds=10.0,
             random=random.Random(1),
             get_term=lambda: 3,
+            stopwatch=lambda: 0.0,
             backlog_bytes_max=self.budget.backlog_bytes_max,
         )
         self.leader = True

@@ -30,6 +30,7 @@ class FakeStore:
         self.kvs: dict[bytes, list[tuple[int, kv_pb2.KeyValue | None]]] = {}
         self.is_cold = False
         self.disk_reads = 0
+        self.read_seconds = 0.0  # of each of those
         self.reads = 0  # calls of changes_between
 
     @property
@@ -140,6 +141,7 @@ class Harness:
             progress_interval_seconds=progress_interval_seconds,
             random=random.Random(1),
             get_term=lambda: TERM,
+            stopwatch=lambda: self.store.disk_reads * self.store.read_seconds,
         )
         self.now = 0.0
         self.told: dict[int, list[rpc_pb2.WatchResponse]] = {}

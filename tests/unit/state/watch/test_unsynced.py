@@ -31,6 +31,7 @@ def test_a_watch_loads_few_values_at_a_time(tmp_path, key, events, steps_max):
             progress_interval_seconds=600.0,
             random=random.Random(1),
             get_term=lambda: 1,
+            stopwatch=lambda: 0.0,
         )
         watches.create(watches.open_stream(), WatchCreateRequest(key=key, start_revision=2))
         tracemalloc.start()
