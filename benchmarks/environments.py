@@ -29,21 +29,24 @@ CLIENT_REQUIREMENTS: Final = {
     # The newest of each that it still works with.
     "etcd3": ("etcd3==0.12.0", "protobuf<4", "tenacity<7", "grpcio==1.86.1"),
 }
+# These clients have no build for our Python.
+OLDER_PYTHONS: Final = {"etcd-client-py": "python3.14"}
 
 
 def python_with_client(name: str) -> str:
     """Return an interpreter that has this client library."""
-    return str(python_environment(name, *CLIENT_REQUIREMENTS[name]) / "bin/python")
+    python = OLDER_PYTHONS.get(name, sys.executable)
+    return str(python_environment(name, *CLIENT_REQUIREMENTS[name], python=python) / "bin/python")
 
 
-def python_environment(name: str, *requirements: str) -> Path:
+def python_environment(name: str, *requirements: str, python: str = sys.executable) -> Path:
     """Return the folder of a virtual environment that holds `requirements`; its programs are in bin/."""
     folder = FOLDER / name
     # Its scripts contain their path, so a checkout that has moved needs a new one.
     with making(name, [sys.version, str(folder), *requirements]) as wanted:
         if wanted:
             shutil.rmtree(folder, ignore_errors=True)
-            run_installer([sys.executable, "-m", "venv", "--without-pip", str(folder)])
+            run_installer([python, "-m", "venv", "--without-pip", str(folder)])
             pip = [sys.executable, "-m", "pip", "--python", str(folder / "bin/python")]
             run_installer([*pip, "install", "-q", "--disable-pip-version-check", "--no-compile", *requirements])
     return folder

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.__main__ import EXIT_FAILED, EXIT_INTERRUPTED, end_as_by_ctrl_c, positive
+from benchmarks.environments import CLIENT_REQUIREMENTS, python_with_client
 from benchmarks.machine import describe_hardware, describe_python
 from benchmarks.member import REPOSITORY
 from benchmarks.process import end_all
@@ -32,6 +33,9 @@ def main(arguments: list[str]) -> int:
     """Return the exit code: 0 if all answers were right, whatever their cost."""
     options = parse(arguments)
     tables = [[row for row in table if options.only.search(row.name)] for table in TABLES]
+    # The clients' rows come last. If a peer cannot be installed, say so before the others have taken their time.
+    for client in CLIENT_REQUIREMENTS.keys() & {peer for table in tables for row in table for peer in row.peers}:
+        python_with_client(client)
     shape = draw_shape(options.seed)
     shape = replace(shape, scale=(QUICK_SCALE if options.quick else shape.scale) * options.scale)
     signal.signal(signal.SIGTERM, end_as_by_ctrl_c)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks import environments
 from benchmarks.member import REPOSITORY
 from benchmarks.sweep import manual, report
 from benchmarks.sweep.__main__ import main
@@ -136,6 +137,16 @@ def test_a_whole_sweep_writes_its_pages(tmp_path):
 def test_wrong_options_are_refused(arguments):
     with pytest.raises(SystemExit, match="2"):
         main(arguments)
+
+
+def test_a_peer_that_cannot_be_installed_stops_the_sweep_before_its_first_row(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(environments, "FOLDER", tmp_path)
+    monkeypatch.setattr(environments, "OLDER_PYTHONS", dict.fromkeys(environments.CLIENT_REQUIREMENTS, "python0.0"))
+
+    with pytest.raises(FileNotFoundError, match=r"python0\.0"):
+        main(["--quick", "--only=^grpc-status$|^client-get$"])
+
+    assert capsys.readouterr().out == ""
 
 
 @pytest.mark.slow(order=4)
