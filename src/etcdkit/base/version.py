@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 # Written only here. It must stay a literal: the build reads it for pyproject.toml without running this file.
-RELEASE: Final = "1.1.0"
+RELEASE: Final = "2.0.0"
 VERSION: Final = "3.5.33"
 # The cluster version of such members, and what /version says before one is decided.
 CLUSTER_VERSION: Final = "3.5.0"
