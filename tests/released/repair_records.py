@@ -30,6 +30,7 @@ DETAILS["etcdkit-0.6.0"] = DETAILS["etcdkit-0.5.1"] | {
 DETAILS["etcdkit-1.1.0"] = DETAILS["etcdkit-1.0.0"] = DETAILS["etcdkit-0.7.0"] = DETAILS["etcdkit-0.6.1"] = {
     "repaired": DETAILS["etcdkit-0.6.0"]["repaired"] | {"voter_ids": (7,), "learner_ids": (8,)},
 }
+DETAILS["etcdkit-2.0.0"] = DETAILS["etcdkit-1.1.0"]
 IMPORTS = """
 import pathlib, sys
 try:

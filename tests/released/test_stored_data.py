@@ -34,6 +34,7 @@ STORED["etcdkit-0.4.0"] = (*STORED["etcdkit-0.3.0"], "aged.etcd")
 STORED["etcdkit-0.6.0"] = STORED["etcdkit-0.5.1"] = STORED["etcdkit-0.5.0"] = STORED["etcdkit-0.4.0"]
 STORED["etcdkit-1.0.0"] = STORED["etcdkit-0.7.0"] = STORED["etcdkit-0.6.1"] = STORED["etcdkit-0.6.0"]
 STORED["etcdkit-1.1.0"] = STORED["etcdkit-1.0.0"]
+STORED["etcdkit-2.0.0"] = (*STORED["etcdkit-1.1.0"], "restored.etcd")
 SINGLE = [(release, name) for release in STORED for name in STORED[release] if name != "auto-join"]
 JOINED = [release for release in STORED if "auto-join" in STORED[release]]
 
@@ -53,13 +54,15 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
     path, _, history = name.partition(":")
     expected, stored = recorded[name], archives.copy(release, tmp_path, path)
     version = name[:3] if name.startswith("3.") else "3.5"
-    assert expected["keys"] != expected["old keys"] and expected["auth"] and expected["users"] == ["alice", "root"]
+    assert expected["keys"] and expected["auth"] and expected["users"] == ["alice", "root"]
+    is_restored = name == "restored.etcd"  # the restore has bumped the revision, and compacted the history
+    assert (expected["keys"] == expected["old keys"]) == is_restored
     if name == "copied.etcd":  # for --force-new-cluster, see the next test
         data_dir = tmp_path / "restored.etcd"
         utl("snapshot", "restore", stored, f"--data-dir={data_dir}", "--bump-revision=0")
     elif name.endswith(".etcd"):
         data_dir = stored
-        assert expected["alarms"] == [NOSPACE]
+        assert expected["alarms"] == ([] if is_restored else [NOSPACE])
         assert bool(expected["v2"]) == (release.startswith("etcdkit") and version == "3.5")
     else:
         data_dir = tmp_path / "restored.etcd"
