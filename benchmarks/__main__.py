@@ -1,7 +1,5 @@
 """The command line of the benchmark, `python -m benchmarks` or `make bench`; the results: RESULTS.md."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

@@ -5,8 +5,6 @@ Access(authority=...)     https; `flags` name the certificates, the same files f
 Access(token=...)         every call contains the token
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass

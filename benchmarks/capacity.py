@@ -4,8 +4,6 @@ The client sends the same puts to a server that returns empty responses. Each of
 limits the result, so it is a lower bound for the client.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

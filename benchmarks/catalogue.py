@@ -3,8 +3,6 @@
 With these counts each measurement takes some seconds on two cores, and all of them, in five rounds, about an hour.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from benchmarks import messages

@@ -3,8 +3,6 @@
 Bars begin at zero. Colours follow the reader's theme, light or dark. There are no scripts and no embedded fonts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from html import escape

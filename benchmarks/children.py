@@ -1,7 +1,5 @@
 """Finds the child processes of a member, whose memory and CPU time count as its own."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -5,8 +5,6 @@ with running_cluster(contender, folder) as cluster:
     cluster.check_agreement()   all three have the same data, and the leader has not changed
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager

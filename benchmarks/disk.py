@@ -3,8 +3,6 @@
 Counts hardly depend on the machine's speed, so all clusters run at the same time, and serve all rounds.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import statistics

@@ -4,8 +4,6 @@ Each member announces the port of a relay, which holds all bytes back in both di
 sends one request at a time.
 """
 
-from __future__ import annotations
-
 import signal
 import statistics
 import time

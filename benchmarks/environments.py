@@ -7,8 +7,6 @@ Rules
   * Versions are pinned: what is tested is what the client did when it was looked at.
 """
 
-from __future__ import annotations
-
 import fcntl
 import shutil
 import subprocess

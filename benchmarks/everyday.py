@@ -1,7 +1,5 @@
 """The load that most clusters have: a few dozen updates a second from Go's client. README.md has the method."""
 
-from __future__ import annotations
-
 import json
 import os
 import statistics

@@ -3,8 +3,6 @@
 The clients use plain channels, which do not retry a failed put. A run ends when all of them succeed again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import shutil

@@ -1,7 +1,5 @@
 """Measures the latency of puts while the leader is stopped or killed, and draws it. Takes about a minute."""
 
-from __future__ import annotations
-
 import argparse
 import signal
 import sys

@@ -5,8 +5,6 @@ FleetRestarts   the same clients through a leader kill and a rolling restart; it
 KeepAlives      the CPU time of a keep-alive that a follower forwards
 """
 
-from __future__ import annotations
-
 import json
 import os
 import resource

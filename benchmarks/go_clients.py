@@ -1,7 +1,5 @@
 """Builds the Go programs in `clients/`."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

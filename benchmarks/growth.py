@@ -6,8 +6,6 @@ A row is the second CPU time divided by the first: 1 is constant, and 10 is prop
 requests come from a user with two separate grants, so that they pass all permission checks.
 """
 
-from __future__ import annotations
-
 import statistics
 import time
 from collections.abc import Callable, Iterable

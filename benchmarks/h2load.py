@@ -4,8 +4,6 @@ It posts the same file again and again, which makes it the fastest client. It do
 callers must check in other ways that the responses were right (revisions after writes, received bytes after reads).
 """
 
-from __future__ import annotations
-
 import re
 import resource
 import shutil

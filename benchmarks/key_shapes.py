@@ -1,7 +1,5 @@
 """`etcdctl ls` and `export` on shapes of keys that can cost more than their output. Part of `key_tools`."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -7,8 +7,6 @@ Upstream's `get` reads from each, and the faster one sets the target. `key_shape
 The exit code is 1 if a target is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

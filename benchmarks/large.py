@@ -6,8 +6,6 @@
 A put counts for the work that went on while it was under way.
 """
 
-from __future__ import annotations
-
 import array
 import itertools
 import statistics

@@ -1,7 +1,5 @@
 """Puts the tables of a run into RESULTS.md, and its charts into the manual."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from benchmarks import pictures, report

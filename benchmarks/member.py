@@ -4,8 +4,6 @@ All get the same flags (ours may get more: --our-flags) and a clean environment;
 The flags are those of the tests' harness. The start is not: here it is timed, so it is never forked or repeated.
 """
 
-from __future__ import annotations
-
 import enum
 import http.client
 import json

@@ -1,7 +1,5 @@
 """The flags that give a member its URLs, and a GET from one of them. The harness of the tests uses both, too."""
 
-from __future__ import annotations
-
 import http.client
 import ssl
 from contextlib import closing

@@ -4,8 +4,6 @@ Values have 256 bytes and keys 8, as in etcd's own published benchmark. Distinct
 multiplication that reaches every 64-bit number once: so their order of arrival differs from their order in the index.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb import kv_pb2, rpc_pb2

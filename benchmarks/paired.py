@@ -8,8 +8,6 @@ That needs a load that keeps a member busy. For the everyday load and for starts
 Their disk writes are counted at the same time.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import os

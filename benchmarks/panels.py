@@ -1,7 +1,5 @@
 """A chart with one row for each load, and one panel for each quantity. A bar is the median of the rounds."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ Such a read waits neither for the disk nor for earlier entries, so only the loop
 the time. The clients share the cores with the member: their waits for a core count, too.
 """
 
-from __future__ import annotations
-
 import itertools
 import time
 from contextlib import suppress

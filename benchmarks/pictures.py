@@ -1,7 +1,5 @@
 """Which results the charts of the manual and RESULTS.md show."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from benchmarks.charts import NAMES, Bars, bar_chart

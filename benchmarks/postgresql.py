@@ -1,7 +1,5 @@
 """Finds PostgreSQL, and a way to run a program that refuses to run as root."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

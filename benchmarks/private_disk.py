@@ -1,7 +1,5 @@
 """A disk in a mount namespace of its own, which other processes reach through /proc."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

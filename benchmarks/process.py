@@ -7,8 +7,6 @@ Rules
     ends it even if the code that started it was interrupted before it could store it.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal

@@ -3,8 +3,6 @@
 python -m benchmarks.queue_scale [--jobs 100000] [--workers 200]
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import time

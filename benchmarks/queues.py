@@ -1,7 +1,5 @@
 """The client's queue on a member of ours, beside Procrastinate on PostgreSQL. Both servers sync their logs."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

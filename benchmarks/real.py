@@ -6,8 +6,6 @@ LargeValues     one member with a watcher: transactions a second, and the time o
 WatchDelay      the longest delay of an event beside readers of large ranges
 """
 
-from __future__ import annotations
-
 import statistics
 import time
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 It sleeps in threads, because the timers of an event loop are only exact to a millisecond.
 """
 
-from __future__ import annotations
-
 import queue
 import socket
 import threading

@@ -1,7 +1,5 @@
 """The table of results, for the terminal and for RESULTS.md."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from pathlib import Path

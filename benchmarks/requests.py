@@ -5,8 +5,6 @@ new member, without data except the keys that the requests read, and begins with
 Afterwards the member's revision (or the number of received bytes) shows whether all requests were really executed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final

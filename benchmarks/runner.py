@@ -4,8 +4,6 @@ All rounds of a scenario follow each other, so that all contenders run under the
 becomes slower later.
 """
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field

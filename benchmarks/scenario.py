@@ -1,7 +1,5 @@
 """The interface of a scenario: its rows in the table, and one measurement of one contender."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Iterator

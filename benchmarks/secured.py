@@ -7,8 +7,6 @@ The user is not root: a role grants it the one key. Certificates and token keys 
 key for JSON Web Tokens has 2,048 bits, as in etcd's documentation.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from dataclasses import dataclass
 from pathlib import Path

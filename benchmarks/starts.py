@@ -6,8 +6,6 @@ The targets keep these costs from growing. Python with the libraries alone, befo
 the CPU of upstream's start, and 3.8 times that of its `etcdctl get`.
 """
 
-from __future__ import annotations
-
 import resource
 import statistics
 import subprocess

@@ -5,8 +5,6 @@ RssAnon excludes mapped files, whose pages the kernel may reclaim. The start tim
 true, after a clean stop, with all files in the page cache.
 """
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 from pathlib import Path

@@ -4,8 +4,6 @@ A bystander puts, gets and lists at the leader meanwhile. No member may be kille
 the bystander's requests must succeed within a second. Without a cgroup, a member above the limit counts as killed.
 """
 
-from __future__ import annotations
-
 import re
 import signal
 import subprocess

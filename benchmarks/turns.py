@@ -1,7 +1,5 @@
 """Lets several servers take short turns, so that a change in the machine's speed affects all of them alike."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """A file system on a loop device of its own, whose counters include the journal and nothing from other programs."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -5,8 +5,6 @@ python -m sim --replay 17                 one seed, with its whole trace
 python -m sim --seeds 300 --auto-join     only seeds with --auto-join: 9, 19 .. 2999
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """Runs many seeds in parallel, in a pool of processes."""
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import os

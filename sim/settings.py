@@ -4,8 +4,6 @@ Each run has only some kinds of faults, at its own rates: some bugs show only if
 as in FoundationDB's and TigerBeetle's simulators).
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, replace
 from typing import Final

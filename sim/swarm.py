@@ -4,8 +4,6 @@ With all settings drawn independently, few runs would have all that a rare state
 of the server: they get the requests, the limits and the faults that it needs, on top of their other settings.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from typing import Final

@@ -6,8 +6,6 @@ time in ms   member   what      details
   1234.567   3        crash     power
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 

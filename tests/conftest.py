@@ -1,7 +1,5 @@
 """What holds for all tests: a fresh build, seeded examples, the parts, and the mark `needs`."""
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

@@ -1,7 +1,5 @@
 """Checks the types of the Python code in the manual, and in the docstrings of both clients. `make check` runs it."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import subprocess

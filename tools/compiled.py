@@ -9,8 +9,6 @@ A compiled module hides its .py file. Whoever edits one and forgets to build wou
 and the programs warn (src/etcdkit/base/install/stale_build.py reads the note).
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import sys

@@ -1,7 +1,5 @@
 """Draws the memory plan as stacked bars for the manual: `python -m tools.draw_memory_plan`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

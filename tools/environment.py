@@ -5,8 +5,6 @@ python tools/environment.py coverage    every Python process records the lines t
 python tools/environment.py release REV etcdkit at that commit, without mypyc; prints the directory of its programs
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -9,8 +9,6 @@ etcd listens on its default ports, which are free in a network namespace of its 
 minutes, with one etcd at a time, which is stopped after its answer.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

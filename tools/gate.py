@@ -3,8 +3,6 @@
 Each step's result, commit and last line are recorded at once. A later call skips what has passed on the same commit.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -6,8 +6,6 @@ python tools/generate_flags_doc.py --check    exit 1 if the committed page diffe
 
 # ruff: noqa: E501
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Final

@@ -6,8 +6,6 @@ python tools/generate_metrics_doc.py --check    exit 1 if the committed page dif
 
 # ruff: noqa: E501
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

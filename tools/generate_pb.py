@@ -4,8 +4,6 @@ python tools/generate_pb.py            write the modules
 python tools/generate_pb.py --check    exit 1 if a committed module differs from the result
 """
 
-from __future__ import annotations
-
 import filecmp
 import re
 import sys

@@ -7,8 +7,6 @@ A line that only the synchronous form has is a comment in the source: `# sync: .
 `# async only` to `# end`.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

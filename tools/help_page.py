@@ -7,8 +7,6 @@ To read the page without the site:
 It needs only the standard library, because the site is built without the package's dependencies.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import sys

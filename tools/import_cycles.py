@@ -3,8 +3,6 @@
 The built-in `acyclic_siblings` is stricter: it also forbids two subpackages to use each other.
 """
 
-from __future__ import annotations
-
 from graphlib import CycleError, TopologicalSorter
 
 from grimp import ImportGraph

@@ -4,8 +4,6 @@ A search passes only if it has visited every state. With a rule turned off, it m
 The files of each search stay in build/models, where `spin -t` replays a counterexample.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """Reads the table of public Python names in the manual."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Final

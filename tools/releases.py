@@ -1,7 +1,5 @@
 """The earlier release that tests run. `python -m tools.releases previous` installs it."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 from typing import Final

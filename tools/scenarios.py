@@ -6,8 +6,6 @@
 There are three kinds of scenarios, recognized by their commands: interaction (a cluster), confchange, quorum.
 """
 
-from __future__ import annotations
-
 import argparse
 import difflib
 import sys

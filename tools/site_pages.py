@@ -7,8 +7,6 @@
 So all links are relative paths in the repository, which work there as well as on the site.
 """
 
-from __future__ import annotations
-
 import ast
 import posixpath
 import re

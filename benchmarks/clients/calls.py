@@ -1,7 +1,5 @@
 """Unary calls and watches with callbacks, for the clients that measure latency or send large values."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

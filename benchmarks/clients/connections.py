@@ -1,7 +1,5 @@
 """Client connections for load: the compiled session without a gRPC channel around it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

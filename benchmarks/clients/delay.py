@@ -4,8 +4,6 @@ Readers, writer and watcher share one connection, as in etcd's own test (tests/e
 event runs from the start of its put. The large responses are not decoded.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import json

@@ -1,7 +1,5 @@
 """A gRPC server that returns an empty response to every call: it shows the limit of the load client."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 

@@ -4,8 +4,6 @@ Every slot (one stream at a time on a connection) has one call in flight; its en
 coroutine, future or timer per call: only a callback, a comparison of the status, and the next message.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

@@ -7,8 +7,6 @@ A request's time runs from when it is sent, because the event loop's timers are 
 After its outcome the client keeps its connections and watches open, so that the parent can measure idle members.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import json

@@ -4,8 +4,6 @@ An update is sent when it is due, whether or not the earlier ones are answered. 
 retried. The outcome follows when all are answered, and the watch has an event for each success.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import json

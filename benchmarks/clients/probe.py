@@ -4,8 +4,6 @@ The first `go` begins it, the second one ends it. Then the job's file has two do
 began, by the clock that all processes of a machine share, and how long it took.
 """
 
-from __future__ import annotations
-
 import array
 import json
 import random

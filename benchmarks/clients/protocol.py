@@ -1,7 +1,5 @@
 """The protocol between parent and child over the child's stdin and stdout, for both sides."""
 
-from __future__ import annotations
-
 import gc
 import json
 import resource

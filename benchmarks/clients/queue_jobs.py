@@ -6,8 +6,6 @@ Prints lines of seconds, and seconds of the clients' CPU: for the puts, then for
 again after FINISHED_JOBS. Those are written in bulk, and leave the keys or rows that worked jobs leave.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -3,8 +3,6 @@
 Each connection has one transaction in flight. The warm-up writes each key once, so that all events have a `prev_kv`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

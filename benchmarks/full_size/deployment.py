@@ -1,7 +1,5 @@
 """The member that has the store, and a learner that joins it. Both keep their ports and files across restarts."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Callable

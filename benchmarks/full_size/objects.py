@@ -1,7 +1,5 @@
 """The pods and events of a Kubernetes cluster, and the loader that writes them. All comes from fixed seeds."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections import deque

@@ -3,8 +3,6 @@
 A round takes minutes, so a step that fails costs only its own row.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import shutil
 import time

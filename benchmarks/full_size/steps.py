@@ -1,7 +1,5 @@
 """The steps of a round, in order. Each one checks that its work was done, and returns its figure."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

@@ -1,7 +1,5 @@
 """The Markdown table of a Kubernetes store, with one row for each step."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

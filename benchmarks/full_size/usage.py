@@ -1,7 +1,5 @@
 """Samples what members use during a step. A member's child processes count as part of it."""
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

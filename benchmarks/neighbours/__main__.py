@@ -1,7 +1,5 @@
 """`make neighbours`: runs the rows, and prints each as it ends. Exits with 1 if one fails, and 2 if it cannot run."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

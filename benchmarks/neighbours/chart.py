@@ -1,7 +1,5 @@
 """Draws the bystander's waits from two files of `make neighbours ARGS="--record FILE"`, for the manual."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Sequence

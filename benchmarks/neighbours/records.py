@@ -1,7 +1,5 @@
 """The results of rows as lines of JSON, so that separate runs add up to several rounds."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs one row on a new cluster, and judges it."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

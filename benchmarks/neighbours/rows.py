@@ -3,8 +3,6 @@
 Each pair of a kind, a pace, a route and one or many occurs. Many neighbours together ask for more than the budget.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final, Literal
 

@@ -1,7 +1,5 @@
 """Limits the CPU time and the disk of a running member. It needs root."""
 
-from __future__ import annotations
-
 import os
 import re
 import tempfile

@@ -1,7 +1,5 @@
 """The command line of the sweep: `python -m benchmarks.sweep` or `make sweep`."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import signal

@@ -1,7 +1,5 @@
 """Makes the requests of the rows, over gRPC and HTTP/1.1."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import time

@@ -1,7 +1,5 @@
 """Drives a Python client library in an interpreter of its own, which runs `client_loads`."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import tempfile

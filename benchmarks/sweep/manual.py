@@ -1,7 +1,5 @@
 """Puts a whole sweep into SWEEP.md, and its summary into the manual."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 from pathlib import Path

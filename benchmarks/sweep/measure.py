@@ -1,7 +1,5 @@
 """Measures one row: all sides and sizes take turns, so that a change in the machine's speed affects them alike."""
 
-from __future__ import annotations
-
 import statistics
 import time
 from contextlib import ExitStack, suppress

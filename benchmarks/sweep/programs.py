@@ -1,7 +1,5 @@
 """Runs whole processes, and adds up their CPU time."""
 
-from __future__ import annotations
-
 import re
 import resource
 import subprocess

@@ -1,7 +1,5 @@
 """Turns the results into a Markdown table, and a summary."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """A row of the sweep: a process to measure, and the work to give it."""
 
-from __future__ import annotations
-
 import enum
 import tempfile
 from collections.abc import Callable, Hashable, Sequence

@@ -1,7 +1,5 @@
 """Starts the members that rows measure. Rows of one interface share them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress

@@ -1,7 +1,5 @@
 """Draws sizes, keys and values from a seed. All sides of a row get the same ones."""
 
-from __future__ import annotations
-
 import random
 import string
 from collections.abc import Sequence

@@ -9,8 +9,6 @@ These rules are frozen, because they decide where existing data is found. A new 
 empty. tests/clients/test_image_paths.py has all choices as a table.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

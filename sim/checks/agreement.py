@@ -15,8 +15,6 @@ It also holds the records that the rules of all members share (sim.rules).
 A violation raises InvariantError with both contradicting values.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable
 from typing import NamedTuple

@@ -4,8 +4,6 @@ revision   grows with each change of users, roles and permissions, and when auth
 login      a user and the revision at which it logged in; an older one is refused
 """
 
-from __future__ import annotations
-
 from copy import copy, deepcopy
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """What a simulated WAL holds durably, by the simulator's own account: it reads no bytes, and uses no shipped reader."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -10,8 +10,6 @@ that with its own election timeout, which may be the shorter one. So does the me
 equal clocks and timeouts, which the guarantees assume, nothing is allowed for.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 

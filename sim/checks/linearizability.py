@@ -18,8 +18,6 @@ sent. A serializable read may be old (rule 3 does not apply to earlier operation
 Time: n log n. tests/unit/sim compares the verdict with a search through all orders (Wing & Gong) on small histories.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from sim.checks.auth_model import AUTH_ERRORS

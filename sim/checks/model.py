@@ -4,8 +4,6 @@ revision   grows by one with each request that changes anything
 history    the state at each revision, for reads of the past
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """The verdict on a run: checks histories, watches, states and logs against the model."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import google_crc32c

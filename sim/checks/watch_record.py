@@ -9,8 +9,6 @@ etcd's guarantees
   * previous values     are those of the revision before, unless that is compacted
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ strike, the ambush rests for a while, so that the cluster goes on. So frequent a
 often. A rare state may be struck the first time that a run reaches it.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Final

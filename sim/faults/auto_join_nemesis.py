@@ -4,8 +4,6 @@ It keeps a quorum of disks, except in runs with `loses_quorum`: there it once wi
 are down, which is when a second cluster would be founded.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Final
 

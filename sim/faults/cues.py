@@ -4,8 +4,6 @@ The rules (sim.rules) see both from outside, so the shipped code has no counters
 state is the reason for a guard in the shipped code: a guard is tested only by the seeds that reach its state.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from enum import StrEnum

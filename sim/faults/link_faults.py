@@ -1,7 +1,5 @@
 """Faults that delay the messages of one member, and lose none."""
 
-from __future__ import annotations
-
 import random
 from typing import Final
 

@@ -5,8 +5,6 @@ Some come at random times, and others from ambushes.
 A majority may be down for a while, but not forever: `stop` ends all faults, and then the cluster must recover.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Final

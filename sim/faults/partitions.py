@@ -5,8 +5,6 @@
 With a swap, the large side's leader is cut off next, and the small side returns with a log of an earlier term.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Final
 

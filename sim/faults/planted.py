@@ -4,8 +4,6 @@ All are off in normal runs. Bugs inside the member and the store are planted by 
 function by a wrong one.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

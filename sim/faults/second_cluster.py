@@ -9,8 +9,6 @@ The usual faults go on, but there are no clients: the model knows only one clust
 history (agreement.py), so two members with one cluster id must never differ at a committed index.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from typing import Final

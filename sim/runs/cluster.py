@@ -7,8 +7,6 @@
 The seed decides everything. A fault is reported with the end of the trace.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -15,8 +15,6 @@ Checks, in addition to those of Raft
   * The founders get one cluster ID, and a founding without the volumes gets another one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

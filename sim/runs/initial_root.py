@@ -9,8 +9,6 @@ Checks, in addition to those of Raft
   * Root has one of the passwords, and exactly the members with another one warn.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

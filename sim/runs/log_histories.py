@@ -9,8 +9,6 @@ Rules
   * It is refused without one of its middle segments.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from typing import Final

@@ -4,8 +4,6 @@ It writes, reads, compacts and is restored, while watchers follow it. The model,
 of a cluster.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator
 from dataclasses import replace

@@ -11,8 +11,6 @@ Checks, in addition to those of sim.world.hosts
   * Of the hosts that list only themselves, exactly one serves, or all are refused.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from dataclasses import replace

@@ -12,8 +12,6 @@ Checks, in addition to those of sim.world.hosts
   * --force-new-cluster does not open the files beside a quorum, nor at a retry. It does in a real recovery.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Damages a valid transaction at some depth. It must be refused as malformed, or as too large."""
 
-from __future__ import annotations
-
 import random
 from typing import Final
 

@@ -3,8 +3,6 @@
 idle -> request sent -> answered | refused | no answer in time: outcome unknown -> idle, perhaps at another member
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Final

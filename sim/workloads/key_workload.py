@@ -1,7 +1,5 @@
 """Chooses one client's reads and writes of v3 keys: plain ones, and by `option_share` those with options."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from typing import Final

@@ -7,8 +7,6 @@ Rules
   * A hash is that of the records which the model keeps.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Chooses the writes of a lone store. Each run has one shape, which reaches the shipped limits for it."""
 
-from __future__ import annotations
-
 import random
 from enum import StrEnum
 from typing import Final

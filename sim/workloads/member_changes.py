@@ -1,7 +1,5 @@
 """An operator who changes the members at random, without waiting for the change before."""
 
-from __future__ import annotations
-
 import random
 from typing import Final
 

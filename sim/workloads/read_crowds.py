@@ -8,8 +8,6 @@ Rules
   * No large response is sent without room, and all memory is returned.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

@@ -5,8 +5,6 @@ message from a request, `read_answer` makes a tuple that can be compared from th
 of `ClientOperation`s.
 """
 
-from __future__ import annotations
-
 from base64 import b64encode
 from dataclasses import dataclass
 from typing import Any, Final

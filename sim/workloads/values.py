@@ -4,8 +4,6 @@ short form    v17*300000
 in a member   v17*300000...... (300,000 bytes)
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 _MARK: Final = b"*"

@@ -7,8 +7,6 @@ Between two steps, members may go back to `auto`. After the faults have ended, t
 Then no member may keep an entry that sets a higher version: upstream's etcd stops if it replays one, or is sent one.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Final
 

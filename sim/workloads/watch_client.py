@@ -3,8 +3,6 @@
 Now and then it reads nothing, asks for progress, cancels a watch, or moves to another member.
 """
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Values are unique, so that no two writes look alike. Compares use the state that this client saw last: some are true.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from typing import Final

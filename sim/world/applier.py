@@ -1,7 +1,5 @@
 """The applier of a simulated member: the real one, and each applied entry is reported to the shared history."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -11,8 +11,6 @@ Checks, in addition to those of every run
   * After the faults, all machines become voters and publish their names, unless a quorum has lost its disks.
 """
 
-from __future__ import annotations
-
 import logging
 import random
 from collections.abc import Callable, Collection

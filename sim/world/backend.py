@@ -11,8 +11,6 @@ heal: a crash during a commit leaves the old state or the new one, as LMDB promi
 compares the two, crashes included.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 from typing import Any, Final, Protocol

@@ -3,8 +3,6 @@
 They have the interfaces of storage.backend.jobs.export_job and install_job. A file is a copy of the tables.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable, Generator

@@ -8,8 +8,6 @@ Rules
   * Events of a dead process never run. Those of a paused process run after it resumes, in their order.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import inspect

@@ -4,8 +4,6 @@ It is the operator: it starts members that died, adds and removes members throug
 that were added.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass

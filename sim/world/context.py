@@ -1,7 +1,5 @@
 """The context of a run: what all simulated processes share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -8,8 +8,6 @@
 If only the process is killed, everything that it wrote stays.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Jobs run one after the other, each at the end of its delay. While the disk hangs, no job finishes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final

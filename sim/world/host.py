@@ -5,8 +5,6 @@ and the decisions of a repair; only the donor's snapshot does not cross the netw
 write to its volume.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

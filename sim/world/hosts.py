@@ -6,8 +6,6 @@ Checks, in addition to those of Raft, which hold for each cluster ID by itself
   * A member ID serves in one cluster with only one volume. Otherwise two histories mix.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Iterable

@@ -4,8 +4,6 @@ A request travels over the virtual network, and the other member's application (
 process. A partition swallows request or answer, and then the request ends with its timeout.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping

@@ -1,7 +1,5 @@
 """The backend of a lone store. It counts what is read, and ends reads early, as the real one does."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from typing import Final

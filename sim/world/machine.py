@@ -7,8 +7,6 @@ The decisions are the shipped code. Only the client is the simulator's own: its 
 HTTP, and enter the other member behind the gRPC API.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import random

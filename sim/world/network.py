@@ -13,8 +13,6 @@ Rules
   * A member with another cluster id than the sender gets nothing, as with the real transport.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

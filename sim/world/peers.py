@@ -4,8 +4,6 @@ As in production, a member sends only to those that it knows, refuses messages o
 they are removed. An unknown member that sends something becomes known as a remote.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import Final

@@ -5,8 +5,6 @@
 It does what embed.open_server and embed.etcd do: opens the files, builds the environment, starts and stops the server.
 """
 
-from __future__ import annotations
-
 import logging
 import random
 from collections.abc import Callable, Sequence

@@ -9,8 +9,6 @@ A disk writes a sector completely or not at all, and unsynced ones in any order:
 lost.
 """
 
-from __future__ import annotations
-
 import random
 
 from etcdkit.storage.wal.names import SegmentName

@@ -6,8 +6,6 @@ interrupt each write of the repair. If no peer can help, the alarm was false, an
 A member whose log still begins with the first entry may rebuild its store from that instead.
 """
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 from typing import Final
 

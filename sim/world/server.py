@@ -1,7 +1,5 @@
 """The server of a simulated member: the shipped one, with its observer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace

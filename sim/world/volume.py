@@ -3,8 +3,6 @@
 A restore writes what the real one does, but at once. tests/unit/server/bootstrap interrupts the real files' rewrite.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final

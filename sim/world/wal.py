@@ -4,8 +4,6 @@ The process can be killed between any two steps of a job. A step is a write, a s
 Or the step fails. After a failed write or sync, all later ones fail, too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdkit.base.invariant import InvariantError, StorageError

@@ -1,7 +1,5 @@
 """The watch streams of one simulated store: they take the output of its watchable store, as the API does."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

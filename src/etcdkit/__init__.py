@@ -8,8 +8,6 @@ from etcdkit.testing import EtcdServer    a member for tests
 The programs are in `cli`.
 """
 
-from __future__ import annotations
-
 import sys
 from importlib import import_module
 from typing import TYPE_CHECKING

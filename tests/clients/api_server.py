@@ -11,8 +11,6 @@
 A transaction whose outcome is unknown (the member died) is no failure: the key says what became of it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Final

@@ -1,7 +1,5 @@
 """Runs the commands that build and install etcdkit."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Mapping

@@ -9,8 +9,6 @@ Rules
   * A paged list is the picture of its revision.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Callable, Sequence

@@ -6,8 +6,6 @@ Rules
   * `stop` ends Patroni and the postmaster that it left behind, by the pid in postmaster.pid; `kill` does so by SIGKILL.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

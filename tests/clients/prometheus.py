@@ -1,7 +1,5 @@
 """A Prometheus on loopback that scrapes members every second, with rules that wait no longer than that."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """Runs a program of a foreign client against the real etcd and against ours."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The Kubernetes API server's calls are answered alike by the real etcd and by ours."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

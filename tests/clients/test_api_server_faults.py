@@ -1,7 +1,5 @@
 """Controllers on a cluster of ours lose nothing and see nothing wrong, while members are killed and come back."""
 
-from __future__ import annotations
-
 import threading
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 tests/deploy/test_chart.py runs it under a kubelet.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The checks that a pod of the chart makes before its member starts, on real data directories and members."""
 
-from __future__ import annotations
-
 import itertools
 import runpy
 import subprocess

@@ -1,7 +1,5 @@
 """A pod of the chart records the cluster's first start, and does not bootstrap after that. The API server is a mock."""
 
-from __future__ import annotations
-
 import json
 import os
 import ssl

@@ -3,8 +3,6 @@
 One thing is left out: what mypyc compiles. It takes minutes, and `make dev` does it with the same setup.py.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import pwd

@@ -1,7 +1,5 @@
 """etcdctl 3.4 of Debian on a cluster of ours: given URLs, it names them as the :authority of its calls."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

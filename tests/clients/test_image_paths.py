@@ -4,8 +4,6 @@ The image's `etcd` gets real files below a temporary root, and a mount table tha
 checks how real mounts are recognised, and the choice of the user.
 """
 
-from __future__ import annotations
-
 import os
 import runpy
 import shlex

@@ -1,7 +1,5 @@
 """The npm package etcd3 sees the same in the real etcd and in ours."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 Its store `etcd3` uses the v3 API, `etcd` that of v2.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Prometheus on a cluster of ours: contrib's alerts are silent while all is well and fire when not, its panels show."""
 
-from __future__ import annotations
-
 import threading
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Clients from PyPI see the same in the real etcd and in ours: each one's program runs against both."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """contrib's unit: systemd takes it, and what it starts tells systemd when it serves."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Clients of the v2 API see the same in the real etcd 3.4.23 and in ours."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

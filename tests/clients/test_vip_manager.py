@@ -3,8 +3,6 @@
 A program in Go, with etcd's own client of that API. The host is a network namespace.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator, Sequence
 from functools import partial

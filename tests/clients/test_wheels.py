@@ -6,8 +6,6 @@ By default there is one wheel, for the running Python and without what mypyc com
 `make wheels wheel-test` tests the real ones, of all Pythons at hand: ETCDKIT_WHEELS names their folder.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 A line: path, body. Streams are read to their first `lines` lines and then cut.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """A put as its gRPC method and bytes, for tests that send it without a client."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb import rpc_pb2 as pb

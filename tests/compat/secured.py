@@ -3,8 +3,6 @@
 A program is a version of Go's etcd ("3.6.17"), or ours with a value of --behave-as ("auto", "3.6").
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import threading

@@ -1,7 +1,5 @@
 """Send a list of operations to one server and write down every answer, in a form that can be compared."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Random requests to /v2/keys: few keys, so that files and directories meet, and every tenth parameter wrong."""
 
-from __future__ import annotations
-
 import random
 from typing import Final
 from urllib.parse import quote, urlencode

@@ -1,7 +1,5 @@
 """Requests to /v2/members, /v2/machines and /v2/stats that change nothing, and whose answers are equal everywhere."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Clients that wait for events of v2 keys, at two members at once, and what each was told."""
 
-from __future__ import annotations
-
 import http.client
 import random
 from typing import Final

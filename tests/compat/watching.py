@@ -5,8 +5,6 @@ waits until each watcher has what is due to it, as told by an oracle: a watcher 
 own. So what is written down does not depend on how a server groups events into responses.
 """
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from collections.abc import Callable

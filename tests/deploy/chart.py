@@ -1,7 +1,5 @@
 """Operates a release of the chart, with the files and commands of docs/deploy/helm.md."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

@@ -1,7 +1,5 @@
 """Steps and checks that the tests of the chart share."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

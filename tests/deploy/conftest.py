@@ -1,7 +1,5 @@
 """These tests install packages and take minutes, so only `make deploy-test` collects them."""
 
-from __future__ import annotations
-
 import os
 import secrets
 

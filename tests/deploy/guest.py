@@ -4,8 +4,6 @@ The first serial port is the console, with the journal. On the second, an agent 
 each response is one line, in base64.
 """
 
-from __future__ import annotations
-
 import subprocess
 from base64 import b64decode, b64encode
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Runs the programs that set up and carry out the deployment tests."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Debian with conda-forge's Python stands in for the base image, so no registry is
 chroot, which also works inside another container. Their layers are cached in build/deploy.
 """
 
-from __future__ import annotations
-
 import os
 from functools import cache
 from pathlib import Path

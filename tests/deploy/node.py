@@ -3,8 +3,6 @@
 `python -m tests.deploy.node` runs one for a trial, with the image and some volumes.
 """
 
-from __future__ import annotations
-
 import json
 import resource
 import secrets

@@ -1,7 +1,5 @@
 """Release 0.7.0, which has the first chart, from the git history."""
 
-from __future__ import annotations
-
 from tests.deploy.host import run
 from tests.support.reference import REPOSITORY
 from tools.environment import create_release

@@ -1,7 +1,5 @@
 """A place for container engines, with its own namespaces, cgroups and state folders, and without a route out."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Operates the StatefulSet in one namespace of a node, as contrib/kubernetes/README.md says, beside a writer."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import time

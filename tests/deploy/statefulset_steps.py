@@ -1,7 +1,5 @@
 """The commands of docs/deploy/helm.md that work with the chart and with contrib/kubernetes."""
 
-from __future__ import annotations
-
 import shlex
 import time
 

@@ -1,7 +1,5 @@
 """Runs contrib/helm with the real image under a kubelet, beside a writer."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -1,7 +1,5 @@
 """The chart under a kubelet, after the loss of a node or of most volumes."""
 
-from __future__ import annotations
-
 import json
 import time
 

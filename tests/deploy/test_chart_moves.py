@@ -1,7 +1,5 @@
 """The chart under a kubelet, on volumes that have data: of another chart, of an earlier release, of dropped members."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

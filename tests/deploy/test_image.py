@@ -1,7 +1,5 @@
 """Runs a member and etcdctl in the image with buildah. Unlike podman and a kubelet, that needs no cgroups."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

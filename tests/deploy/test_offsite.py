@@ -1,7 +1,5 @@
 """Follows "Off-site backups" of docs/operate/backup.md with rclone and MinIO, which reach only loopback."""
 
-from __future__ import annotations
-
 import os
 
 from tests.deploy.host import provide, run_isolated

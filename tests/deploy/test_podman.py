@@ -1,7 +1,5 @@
 """Runs the image and contrib/compose with podman, in a sandbox."""
 
-from __future__ import annotations
-
 import json
 import shutil
 

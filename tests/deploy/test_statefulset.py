@@ -1,7 +1,5 @@
 """Runs contrib/kubernetes with the real image under a kubelet. ETCDKIT_UPDATES sets the number of updates."""
 
-from __future__ import annotations
-
 import os
 import secrets
 

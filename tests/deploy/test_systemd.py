@@ -1,7 +1,5 @@
 """Follows docs/deploy/production.md under a real systemd. Each test boots a new guest."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Kinds of damage to the data directory of a stopped member, each made by one small function."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A walk through the dashboard, as an operator does it. The same for members of ours and of Go's."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

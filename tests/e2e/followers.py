@@ -1,7 +1,5 @@
 """Our etcdctl in commands that run until they are ended: watches and keep-alives. Tests wait for what they print."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

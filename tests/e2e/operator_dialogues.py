@@ -5,8 +5,6 @@
 
 # ruff: noqa: E501
 
-from __future__ import annotations
-
 from typing import Final
 
 MEMBERS_OF_THE_CLUSTER: Final = """

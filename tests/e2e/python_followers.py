@@ -1,7 +1,5 @@
 """Threads that use the Python client, for tests that trouble its members."""
 
-from __future__ import annotations
-
 import threading
 
 from etcdkit import Client

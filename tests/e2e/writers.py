@@ -1,7 +1,5 @@
 """Clients that write until the server is gone, and the ledger of what it acknowledged to them."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 Nothing here is shared with the store but the messages. It is slow, and meant to be read in one go.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import google_crc32c

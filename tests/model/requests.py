@@ -1,7 +1,5 @@
 """Hypothesis strategies for requests over a handful of keys, so that they meet each other."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import strategies as st

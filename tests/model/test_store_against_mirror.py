@@ -1,7 +1,5 @@
 """The store, on a real backend, against the mirror: the same requests, the same answers, whatever comes in between."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Callable, Generator

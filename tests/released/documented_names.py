@@ -5,8 +5,6 @@
 writes them to documented_names.txt. That is a step of each release, so the file describes the last release's manual.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 import subprocess

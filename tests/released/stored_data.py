@@ -18,8 +18,6 @@ writes NAME.tar.xz beside this file, with the `etcd`, `etcdctl` and `etcdutl` in
 The archives of older releases have fewer parts. `test_stored_data.py` lists them.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 For a deliberate break, write its upgrade step in the changelog, and then edit its lines in documented_names.txt.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """What a release has stored opens whole: the same keys, history, hash, lease, users, alarms and v2 keys."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

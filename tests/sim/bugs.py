@@ -4,8 +4,6 @@ Each stands for a class of faults that consensus systems have had. A bug is a `F
 wrong function in the place of a right one for as long as the context lasts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

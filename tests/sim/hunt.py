@@ -7,8 +7,6 @@ compiled cannot be changed. So this process takes every module from its `.py` fi
 one beside it.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import sys

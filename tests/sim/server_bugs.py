@@ -1,7 +1,5 @@
 """Bugs in what a server does beside consensus: leases, snapshots, members, alarms, permissions, compaction."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Bugs in the safety rules of --auto-join show in scripted runs. Its modules are not compiled."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.embed.auto_join import former_cluster

@@ -1,7 +1,5 @@
 """The simulator finds what it is for: each bug that is planted shows under its script, or under random faults."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """The run with --initial-root-password-file passes, and finds planted bugs. That module is not compiled."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

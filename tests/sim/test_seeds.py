@@ -1,7 +1,5 @@
 """60 seeds without a fault; the same seed twice is the same run, whatever the interpreter's hash seed is."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The seeds with upgrades and downgrades change the version, and show a bug in its rule."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -10,8 +10,6 @@
 Each page has a profile of its own: no page sees what another one has stored.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

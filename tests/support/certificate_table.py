@@ -1,7 +1,5 @@
 """Certificates as the usual tools make them, and odd ones, each with Go's verdict. `openssl` writes the files."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from dataclasses import dataclass

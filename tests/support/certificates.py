@@ -6,8 +6,6 @@ pair.cert, pair.key                                   # paths
 authority.revoke(tmp_path / "crl.pem", [pair])
 """
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 import itertools

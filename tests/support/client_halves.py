@@ -3,8 +3,6 @@
 With the synchronous client each call blocks the test's event loop, so what runs beside it runs in a thread.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect

@@ -1,7 +1,5 @@
 """A store as a small team would have it, for the dashboard's tests and pictures."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from typing import Any

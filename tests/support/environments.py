@@ -1,7 +1,5 @@
 """Environments of uv, and of client libraries for Node and Java. Their rules are in benchmarks/environments.py."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -7,8 +7,6 @@ def test_something() -> None:
     run(scenario())
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any

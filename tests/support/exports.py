@@ -1,7 +1,5 @@
 """Exports of a store for tests: written to a file, or made up of given bytes."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import time

@@ -1,7 +1,5 @@
 """Loads a script of `tools/`, to test the page that it generates."""
 
-from __future__ import annotations
-
 import importlib.util
 import sys
 from types import ModuleType

@@ -3,8 +3,6 @@
 A key in a map is written as a path. tests/compat/flags/test_file_keys_real.py compares this table with Go's source.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 # These have the name of their flag.

@@ -11,8 +11,6 @@ Rules
   * With ETCDKIT_THROUGH=gateway or grpc-proxy, clients reach our members through that proxy (`make proxy-compare`).
 """
 
-from __future__ import annotations
-
 import http.client
 import os
 import signal

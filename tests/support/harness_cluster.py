@@ -16,8 +16,6 @@ Rules
   * `stop()` ends what was started here, and only that.
 """
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Mapping, Sequence

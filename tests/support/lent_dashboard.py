@@ -1,7 +1,5 @@
 """Runs `etcdctl dashboard`, which lends its user to the page."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

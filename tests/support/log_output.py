@@ -1,7 +1,5 @@
 """A logger whose lines a test reads."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.log import LineHandler, parse_level

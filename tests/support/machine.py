@@ -4,8 +4,6 @@ Without one of them, its tests are skipped with the reason. The Makefile names i
 tools/clients.sh has set up; a test that misses one of those fails, so that no comparison is left out by mistake.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

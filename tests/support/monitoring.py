@@ -1,7 +1,5 @@
 """Reads the alerts and the Grafana dashboard of contrib, and the metrics file of a backup."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Final

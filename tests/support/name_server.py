@@ -3,8 +3,6 @@
 python -m tests.support.name_server RECORDS: serves a JSON table on port 53 of 127.0.0.1 until its standard input ends.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

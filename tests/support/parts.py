@@ -10,8 +10,6 @@ Rules
   * Without `--part`, pytest runs what it is given.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections import Counter, defaultdict

@@ -5,8 +5,6 @@ need minutes for what usually takes a second, so the number is large. It stays b
 (`timeout` in pyproject.toml), so that a test ends with its own message.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import time

@@ -1,7 +1,5 @@
 """Repeats a command of etcdctl at one member, until it prints what a test expects."""
 
-from __future__ import annotations
-
 from tests.support.harness_cluster import HarnessMember, RunningCluster
 from tests.support.patience import wait_until
 

@@ -1,7 +1,5 @@
 """A blocking TLS client that offers the session of its last connection, as curl and Java do."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import ssl

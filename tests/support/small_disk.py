@@ -1,7 +1,5 @@
 """A small disk for tests: a tmpfs in a mount namespace of its own, which other processes reach through /proc."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """What the tidy tests look at: the source files, and the sizes of their functions."""
 
-from __future__ import annotations
-
 import ast
 import shutil
 import subprocess

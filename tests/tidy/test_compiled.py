@@ -1,7 +1,5 @@
 """tools/compiled.py: a compiled module that its source has left behind does not go unnoticed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The Makefile: its help lists the targets, and git's hooks run what `make check` runs."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

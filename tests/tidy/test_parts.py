@@ -1,7 +1,5 @@
 """`make test` and `make test-rest ARGS=--full` together run each test once."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The files of a release agree: the changelog with the version, and the workflows with the Makefile."""
 
-from __future__ import annotations
-
 import re
 
 import yaml

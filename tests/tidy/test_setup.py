@@ -1,7 +1,5 @@
 """tools/setup.sh: each step runs only if it is needed. setup.py: it says what a build lacks, and needs."""
 
-from __future__ import annotations
-
 import os
 import runpy
 import shutil

@@ -1,7 +1,5 @@
 """The documentation: links are relative paths that exist, and the site's generator understands them."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Style as a test: what a reviewer would otherwise have to say again and again."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections import Counter

@@ -6,8 +6,6 @@ log = logger_with(lines)
 assert lines.lines == [{"level": "info", "msg": "..."}]
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from typing import Any

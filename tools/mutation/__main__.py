@@ -11,8 +11,6 @@ Each seed runs once for all mutants, and a mutant is tried only in seeds in whic
 It stops at the first seed that finds it. Those in tests/sim/harmless_mutants.toml are not run.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import importlib

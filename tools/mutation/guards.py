@@ -7,8 +7,6 @@
 Assertions, and conditions that only log or raise InvariantError, are no guards: a correct run does not depend on them.
 """
 
-from __future__ import annotations
-
 import ast
 import hashlib
 import re

@@ -5,8 +5,6 @@
 The operands are evaluated once, so a guard keeps its side effects. A mutant that is not live costs almost nothing.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import sys

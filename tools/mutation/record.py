@@ -1,7 +1,5 @@
 """What seeds have shown of each mutant. It is saved after each seed, so that a later call goes on from there."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, dataclass, field
 from pathlib import Path

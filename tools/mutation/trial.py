@@ -5,8 +5,6 @@ and the child runs on with that mutant alone. Until then, both runs are the same
 seed with this one change in the source.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

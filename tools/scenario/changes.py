@@ -1,7 +1,5 @@
 """Parses configuration changes in scenarios: `v1 l2 r3 u4` (voter, learner, remove, update)."""
 
-from __future__ import annotations
-
 from etcdkit.raft.confchange import ADD_LEARNER_NODE, ADD_NODE, REMOVE_NODE, UPDATE_NODE, Change
 from tools.scenario.script import ScriptError
 

@@ -4,8 +4,6 @@ Sent messages are kept in one list, in their order, until they are delivered or 
 appends the data of every applied entry; the leader can send any state of its history as a snapshot.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Any
 

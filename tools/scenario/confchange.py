@@ -3,8 +3,6 @@
 The n-th command assumes that the log ends at index n - 1, so `next` shows which command created a progress.
 """
 
-from __future__ import annotations
-
 from etcdkit.raft.confchange import Changer
 from etcdkit.raft.errors import ConfChangeError
 from etcdkit.raft.tracker import Tracker, describe_progress

@@ -1,7 +1,5 @@
 """Runs scenarios of a cluster: each command makes one step, and prints what happened."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdkit.pb import raft_pb2

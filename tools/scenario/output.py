@@ -3,8 +3,6 @@
 At level NONE nothing is printed, not even the text of the commands.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -4,8 +4,6 @@
 Every result is also computed in other ways; if they differ, the scenario fails.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import InvariantError
 from etcdkit.raft.quorum import (
     INFINITE_INDEX,

@@ -10,8 +10,6 @@ Output that contains blank lines is enclosed in double separators. A backslash a
 it.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 

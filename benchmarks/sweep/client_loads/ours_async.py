@@ -1,7 +1,5 @@
 """The loads for `etcdkit.AsyncClient`."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit import AsyncClient, missing, put

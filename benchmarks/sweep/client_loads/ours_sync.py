@@ -1,7 +1,5 @@
 """The loads for `etcdkit.Client`."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 from itertools import islice

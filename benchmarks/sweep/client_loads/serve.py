@@ -1,7 +1,5 @@
 """Runs the loads that standard input names, one on each line, and prints their CPU time and their results."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import json

@@ -1,7 +1,5 @@
 """The loads for aetcd."""
 
-from __future__ import annotations
-
 import aetcd
 
 from .serve import in_tasks, serve

@@ -1,7 +1,5 @@
 """The loads for python-etcd3."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 import etcd3

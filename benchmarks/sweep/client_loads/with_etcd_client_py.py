@@ -1,7 +1,5 @@
 """The loads for etcd-client-py, which wraps a client in Rust. Its watch cannot start in the past."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcd_client import Client, Compare, CompareOp, Txn, TxnOp

@@ -1,7 +1,5 @@
 """The rows of the sweep. Those of one table share their servers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

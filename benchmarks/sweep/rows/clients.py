@@ -1,7 +1,5 @@
 """Both Python clients, beside the other libraries. All talk to the same member of ours."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Final

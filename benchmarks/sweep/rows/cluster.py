@@ -1,7 +1,5 @@
 """Three members. The requests go to a follower, and the CPU time is that of all."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial

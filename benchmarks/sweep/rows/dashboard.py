@@ -1,7 +1,5 @@
 """The dashboard's API, which upstream does not have."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode
 from collections.abc import Iterator

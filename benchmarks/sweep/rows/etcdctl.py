@@ -1,7 +1,5 @@
 """etcdctl. Both programs talk to the same member of ours."""
 
-from __future__ import annotations
-
 import base64
 import json
 from functools import partial

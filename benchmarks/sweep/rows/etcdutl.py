@@ -1,7 +1,5 @@
 """etcdutl. Both programs read the same snapshot."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from functools import partial

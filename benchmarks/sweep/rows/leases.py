@@ -1,7 +1,5 @@
 """Leases, locks and elections over gRPC."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from benchmarks.sweep.calls import put, read, wait_for_count

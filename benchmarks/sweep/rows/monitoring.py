@@ -1,7 +1,5 @@
 """What probes and operators ask of a member, and what it costs when nobody asks."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """The gRPC proxy, the TCP gateway and the v2 proxy. Only the proxy's CPU time counts; the member is ours."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterator

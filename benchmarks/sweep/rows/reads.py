@@ -1,7 +1,5 @@
 """Reads over gRPC."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import cycle, islice
 from typing import Final

@@ -1,7 +1,5 @@
 """TLS and authentication."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The CPU time of a member until it has answered its first request."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """The v2 API."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

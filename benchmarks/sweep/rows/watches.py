@@ -1,7 +1,5 @@
 """Watches over gRPC."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Writes over gRPC."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

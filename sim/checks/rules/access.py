@@ -4,8 +4,6 @@ Each member answers the same questions, and checks the same requests. After the 
 A token is valid only for the password with which its user has logged in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from types import SimpleNamespace

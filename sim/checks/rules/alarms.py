@@ -3,8 +3,6 @@
 That alarm stops all work on keys and leases, so it is raised only after the verdict, in the applier of one member.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from etcdkit.base.errors import Corrupt, EtcdError

@@ -1,7 +1,5 @@
 """Names the rare states in which a message finds its receiver."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Message, Snapshot

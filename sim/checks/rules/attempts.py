@@ -6,8 +6,6 @@ Rules
     bound to a term that the committed log has passed without it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -7,8 +7,6 @@ Rules
   * Each quorum that elects or commits overlaps each quorum of the newest committed configuration.
 """
 
-from __future__ import annotations
-
 import json
 from bisect import bisect_right
 from collections.abc import Iterable, Set

@@ -12,8 +12,6 @@ Rules
   * An entry whose bytes change after the log was read is refused when it is used.
 """
 
-from __future__ import annotations
-
 import random
 from copy import deepcopy
 from typing import Final

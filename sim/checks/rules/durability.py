@@ -8,8 +8,6 @@ Rules
   * A restart finds the term, the vote and the entries that were synced.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_APP_RESP, MSG_VOTE, MSG_VOTE_RESP
 from sim.checks.durable_log import DurableLog

@@ -10,8 +10,6 @@ Rules
     but a quarter of a second of a gap between two readings, or of one entry.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

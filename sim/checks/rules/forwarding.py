@@ -6,8 +6,6 @@ Rules, for a member that knows its leader, has applied an entry of that term, an
   * With fast failover, it appends or forwards each proposal of another member that is valid in this term.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message

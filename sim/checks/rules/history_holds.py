@@ -6,8 +6,6 @@ Rules
   * A wait for memory does not count, unless the client is slow, or the store nears its quota.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass
 from typing import Final

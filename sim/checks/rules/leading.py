@@ -12,8 +12,6 @@ Rules
   * It steps down within two election timeouts after it has last heard from a quorum.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

@@ -15,8 +15,6 @@ Rules
   * Expiries and checkpoints enter the log only in the term that has decided them.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from contextlib import contextmanager

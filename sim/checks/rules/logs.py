@@ -1,7 +1,5 @@
 """The log of each term's leader. Log matching: equal index and term mean equal entries, and equal logs before them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdkit.base.invariant import InvariantError

@@ -1,7 +1,5 @@
 """One process, as the rules see it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdkit.base.invariant import InvariantError

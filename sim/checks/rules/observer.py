@@ -1,7 +1,5 @@
 """Observes one process: passes what it receives, writes, applies and sends to the rules, and gives the cues."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """What clients were promised about their leases, and which renewals of leaders stand behind that."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Callable

@@ -5,8 +5,6 @@ Rules
   * The last voter is never removed, and a second member is always allowed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable
 from typing import Final
 

@@ -7,8 +7,6 @@ Rules
   * The index is at least what any leader had committed when the round began.
 """
 
-from __future__ import annotations
-
 import math
 
 from etcdkit.pb.raft_values import Message

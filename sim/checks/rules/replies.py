@@ -15,8 +15,6 @@ Rules
   * All messages leave in their turn, except those that only carry a commit index.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb.raft_values import Message

@@ -5,8 +5,6 @@ Rules
   * A member that no other one has needed keeps only the catch-up entries in memory, and those since its last step.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sim.world.cluster import SimulatedCluster

@@ -3,8 +3,6 @@
 All keys are read where a client would be lucky to come: after a restart or a snapshot, and in the middle of an entry.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from etcdkit.base.invariant import InvariantError

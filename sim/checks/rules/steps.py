@@ -10,8 +10,6 @@ Rules
   * A log has at most one membership change after its commit index.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Message

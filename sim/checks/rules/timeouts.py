@@ -5,8 +5,6 @@ Rules
   * No read times out earlier.
 """
 
-from __future__ import annotations
-
 from etcdkit.server.requests.read_index import Read
 from sim.checks.rules.expiry import TOLERANCE_SECONDS
 from sim.checks.rules.member import ObservedMember

@@ -10,8 +10,6 @@ Rules
   * With fast failover and pre-vote, a follower forgets an etcdkit leader that has exited. No other member does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final

@@ -5,8 +5,6 @@ Rules
   * If only one voter stays, only that voter tells a member of its removal.
 """
 
-from __future__ import annotations
-
 from sim.checks.rules.member import ObservedMember
 from sim.world.clock import as_any
 

@@ -7,8 +7,6 @@ Rules
   * A member that has requested its own removal answers before it ends.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb import raft_pb2

@@ -9,8 +9,6 @@ Rules
   * Compactions wait as sim.rules.history_holds says.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ off. They have the API's guard, but send nothing: an open stream would get the n
 snapshot, the member notes which are open and which have ended. After the run, the model must agree.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final, NamedTuple
 

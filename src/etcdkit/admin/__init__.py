@@ -39,8 +39,6 @@ Rules
   * `diagnose` also returns `voters`, `working_voters`, `may_fail` and `standby_lag`; `usage` also `rest` and `total`.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """How an operation reaches its cluster, and where it reports its progress."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from dataclasses import replace

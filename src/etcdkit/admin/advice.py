@@ -1,7 +1,5 @@
 """Advice and reports that more than one operation gives."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Sequence

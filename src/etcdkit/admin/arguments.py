@@ -1,7 +1,5 @@
 """Words errors for Python programs. They are written with flags, because many have upstream's exact text."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

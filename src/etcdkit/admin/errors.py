@@ -1,7 +1,5 @@
 """The errors of the operator's tools. The commands have an exit code for each class."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -6,8 +6,6 @@ The standard library reads the response: etcdctl must work without the libraries
 server sends slowly. Error texts are those of Go's net/http, since etcdctl prints them.
 """
 
-from __future__ import annotations
-
 import io
 import socket
 from collections.abc import Callable, Generator

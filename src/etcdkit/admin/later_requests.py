@@ -1,7 +1,5 @@
 """Compares a member's `member/snap/db` with its log. After a crash, only the log has the last second of writes."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Reads a member's /metrics."""
 
-from __future__ import annotations
-
 import re
 from math import inf
 from time import monotonic

@@ -15,8 +15,6 @@ Rules
 Upstream: clientv3/mirror, and etcdctl's make-mirror.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from enum import Enum, auto
 from itertools import groupby

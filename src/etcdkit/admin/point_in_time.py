@@ -9,8 +9,6 @@ Rules
   * What is uncertain about the result is reported as a warning.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

@@ -3,8 +3,6 @@
 `etcdkit.server.bootstrap.from_snapshot` does the work.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field

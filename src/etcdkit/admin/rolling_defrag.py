@@ -4,8 +4,6 @@ A member does not answer while it defragments its database. If another one is do
 majority. So the members are checked before each step, and the leader is the last one: the fewer elections, the better.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Collection, Sequence

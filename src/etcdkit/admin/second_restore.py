@@ -5,8 +5,6 @@ restore does not choose a larger bump itself: the hosts may have different copie
 same cluster ID.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`etcdctl usage` as a function; `client.usage` does the work."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

@@ -9,8 +9,6 @@ reported. Our own bugs are `etcdkit.base.invariant.InvariantError`, which stops 
 Source: api/v3rpc/rpctypes/error.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

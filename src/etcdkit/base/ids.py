@@ -1,7 +1,5 @@
 """Types for the kinds of numbers that must not be mixed, and the computation of etcd's ids."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from typing import Final, NewType

@@ -1,7 +1,5 @@
 """Errors that stop the member: a violated invariant, or a disk that failed or returned wrong data."""
 
-from __future__ import annotations
-
 
 class InvariantError(AssertionError):
     """Our bug, or wrong data from the disk. Do not catch it to go on: the member must stop.

@@ -1,7 +1,5 @@
 """Reads a password from a file. The chart's scripts use this, too, so a file has the same meaning everywhere."""
 
-from __future__ import annotations
-
 import codecs
 from pathlib import Path
 from typing import Final

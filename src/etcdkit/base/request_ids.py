@@ -1,7 +1,5 @@
 """Request ids. They are apart from `ids` because they are compiled, and clients should not load that code."""
 
-from __future__ import annotations
-
 
 class RequestIdGenerator:
     """Generates request ids that are unique in the cluster, without asking other members.

@@ -1,7 +1,5 @@
 """The interface for random numbers: code gets its source as a parameter, so tests and the simulator can seed it."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 

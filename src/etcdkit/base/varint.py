@@ -1,7 +1,5 @@
 """Protobuf's variable-length integers, for the few places that build or read messages as plain bytes."""
 
-from __future__ import annotations
-
 from typing import Final
 
 _PAIRS: Final = 1 << 14  # what two groups of seven bits hold

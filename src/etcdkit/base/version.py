@@ -1,7 +1,5 @@
 """The release of etcdkit, and the version of etcd that it reports to clients, peers and operators, and on disk."""
 
-from __future__ import annotations
-
 from typing import Final
 
 # Written only here. It must stay a literal: the build reads it for pyproject.toml without running this file.

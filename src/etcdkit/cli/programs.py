@@ -4,8 +4,6 @@ Without them `etcd` and `etcdutl` run the program of that name that they hide on
 they say in one line what to install, and so do the few commands of `etcdctl` that work on files of a server.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

@@ -4,8 +4,6 @@ Each of the two collects the settings, and words the errors, in its own way. etc
 so it imports nothing more.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 
 from etcdkit.base.go.text import FALSE_TEXTS, TRUE_TEXTS

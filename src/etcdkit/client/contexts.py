@@ -8,8 +8,6 @@ Rules
   * Errors are ValueError. They name the file, the table and the key, but never a value, which may be a secret.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """Converts between a time limit in seconds and a time of `time.monotonic`. None is no limit."""
 
-from __future__ import annotations
-
 from time import monotonic
 
 

@@ -6,8 +6,6 @@
 Upstream: client/pkg/srv.GetClient.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Checks the durations that callers pass, and converts them to seconds."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from math import ceil
 

@@ -1,7 +1,5 @@
 """Errors that the client adds to those of etcd (`etcdkit.base.errors`). All can be pickled."""
 
-from __future__ import annotations
-
 from etcdkit.base.errors import (
     ABORTED,
     CANCELED,

@@ -3,8 +3,6 @@
 WARNING: an endpoint begins to fail. INFO: it is back, or a call is repeated. Keys and values are never logged.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from time import monotonic
 from typing import TYPE_CHECKING, Final

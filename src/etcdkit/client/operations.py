@@ -3,8 +3,6 @@
 client.txn().when(mod("a") == 7, missing("b")).then(put("b", "1")).otherwise(get("b")).commit()
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, Protocol, get_args

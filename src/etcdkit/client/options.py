@@ -1,7 +1,5 @@
 """The settings of a client: what its caller gave, and the context or the variables that etcdctl reads."""
 
-from __future__ import annotations
-
 import os
 import warnings
 from collections.abc import Callable, Mapping, Sequence

@@ -11,8 +11,6 @@ Rules for a signal handler
     still true, and the program must release again.
 """
 
-from __future__ import annotations
-
 import sys
 from types import FrameType
 from typing import Final

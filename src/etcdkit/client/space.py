@@ -1,7 +1,5 @@
 """The keys that a client sees: those that begin with its namespace, shown without it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import repeat
 from operator import attrgetter

@@ -5,8 +5,6 @@ and a signal reaches all of them. A forked process gets the program's handlers b
 ignore `terminate`.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

@@ -1,7 +1,5 @@
 """The usual TLS settings of a client. Imported only if TLS is used: loading `ssl` takes a large part of a short run."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Values that the client returns: plain and immutable."""
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 # What a role may do with keys.

@@ -1,7 +1,5 @@
 """etcdctl's variables, as a client without endpoints reads them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final
 

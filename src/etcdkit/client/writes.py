@@ -1,7 +1,5 @@
 """Writes that may be repeated, and sent to a second member if the first one is slow: a hung member delays no recipe."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from google.protobuf.message import Message

@@ -6,8 +6,6 @@
 A restart gets other ports, but a member's peer URL is part of its cluster: members of clusters need fixed peer ports.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Sequence
 

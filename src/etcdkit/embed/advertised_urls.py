@@ -1,7 +1,5 @@
 """Warns about an advertised client URL that cannot lead a client to this member. Upstream accepts it in silence."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.go.urls import is_unspecified

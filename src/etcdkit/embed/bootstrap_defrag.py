@@ -3,8 +3,6 @@
 Runs only if it would free at least that much space; 0 means never. If it fails, the store stays as it is.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from typing import Final

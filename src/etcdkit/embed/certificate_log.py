@@ -1,7 +1,5 @@
 """Logs when a member's certificates expire: each new date once, and a near one every day."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

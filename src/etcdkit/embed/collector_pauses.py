@@ -1,7 +1,5 @@
 """Measures the runs of Python's garbage collector, and reports long ones as pauses of a member."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import time

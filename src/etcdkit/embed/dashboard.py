@@ -1,7 +1,5 @@
 """Puts the dashboard before the HTTP services of a member's client port, and builds it at its first request."""
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 from http import HTTPStatus

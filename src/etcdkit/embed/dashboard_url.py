@@ -1,7 +1,5 @@
 """The address at which a browser on the member's machine opens the dashboard."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 
 from etcdkit.base.go.urls import Url, is_address, join_host_port

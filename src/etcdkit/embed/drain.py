@@ -14,8 +14,6 @@ Before it drains, a member fails its health checks, and transfers its leadership
 Afterwards it syncs its files, so with a frozen disk it exits only when the disk responds.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

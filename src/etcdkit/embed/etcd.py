@@ -13,8 +13,6 @@ What belongs to the whole process stays as it is: the program `etcd` tunes memor
 (cli/etcd), a member does not. `log` may be a logger of the host's (host_log.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

@@ -7,8 +7,6 @@ sends a heartbeat each tick. `--initial-election-tick-advance=false` switches th
 Upstream: EtcdServer.adjustTicks. A member alone needs no votes (`Server.be_elected_soon`).
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

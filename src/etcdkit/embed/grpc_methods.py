@@ -1,7 +1,5 @@
 """The table of a member's gRPC methods: maps each path to its handler."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -11,8 +11,6 @@ The fields of a record become part of the message, as JSON, because usual format
 They are also the record's attribute `fields`. The logger's level counts as it is when the member is made.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 

@@ -4,8 +4,6 @@ The index holds committed writes, so it cannot wait for the memory budget. The r
 and the largest response is that much smaller.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sys

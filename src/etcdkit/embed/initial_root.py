@@ -23,8 +23,6 @@ Rules
 The same code runs in `etcd` and in the simulator.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import logging

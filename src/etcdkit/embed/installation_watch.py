@@ -1,7 +1,5 @@
 """Prepares a member for an installer that replaces its files, and asks for a restart when one has."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from contextlib import suppress

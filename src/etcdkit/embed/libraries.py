@@ -3,8 +3,6 @@
 A member needs the binding to libnghttp2 only if ETCDKIT_HTTP2 asks for it.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from importlib.util import find_spec

@@ -8,8 +8,6 @@ The ports are bound before the member starts, so that a port in use fails at onc
 As in etcd, a client port may be given with both http and https, and then serves both.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import logging

@@ -1,7 +1,5 @@
 """Builds the logger from the settings."""
 
-from __future__ import annotations
-
 import json
 import logging
 from typing import Any, Final

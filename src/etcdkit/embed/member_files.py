@@ -1,7 +1,5 @@
 """Opens the store of a member, and compares its flags with its data."""
 
-from __future__ import annotations
-
 import logging
 import sys
 import time

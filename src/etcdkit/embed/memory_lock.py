@@ -8,8 +8,6 @@ The kernel counts addresses, not pages, against RLIMIT_MEMLOCK: the limit must b
 (CAP_IPC_LOCK). Like etcd, the member does not start if locking fails. The lock lasts as long as the process.
 """
 
-from __future__ import annotations
-
 import ctypes
 import logging
 import os

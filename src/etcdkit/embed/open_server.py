@@ -5,8 +5,6 @@
 It does not listen; `embed.etcd` does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -1,7 +1,5 @@
 """A server's state for /health, /metrics and the other operations endpoints. Implements `api.ops.source.OpsSource`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from etcdkit.api.ops.source import RaisedAlarm

@@ -7,8 +7,6 @@
 The dashboard reaches other members there. Upstream serves the API up to 3.5, on each peer port without TLS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from ipaddress import ip_address
 from typing import Final

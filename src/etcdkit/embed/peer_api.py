@@ -3,8 +3,6 @@
 Upstream: etcdserver/api/etcdhttp/peer.go, lease/leasehttp.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The gRPC server of a peer port that does not serve the client API; see `peer_access`."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final, NoReturn
 

@@ -3,8 +3,6 @@
 Upstream: etcdmain.notifySystemd.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -4,8 +4,6 @@ They are created once, below the data directory: cert.pem and key.pem in fixture
 be verified, so they only protect against eavesdropping. Upstream: transport.SelfCert.
 """
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 import logging

@@ -6,8 +6,6 @@ directory is imported where the start needs it. A later import would pause the e
 descriptor, or after an upgrade has replaced the files. The price: imports take most of a start's CPU time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 from collections.abc import Callable, Iterator

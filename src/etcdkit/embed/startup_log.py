@@ -3,8 +3,6 @@
 Upstream: embed.StartEtcd and embed.print.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

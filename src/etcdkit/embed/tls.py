@@ -6,8 +6,6 @@
 If certificates are given but a URL has http, a warning says that they are not used there.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import ipaddress

@@ -1,7 +1,5 @@
 """Starts distributed tracing from the settings. Imported only if it is on."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.log import log_info

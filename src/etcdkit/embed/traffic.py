@@ -1,7 +1,5 @@
 """Builds a member's `Traffic` from its settings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path

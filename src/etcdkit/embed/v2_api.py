@@ -1,7 +1,5 @@
 """Builds the handlers of the v2 API for a server."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from functools import partial

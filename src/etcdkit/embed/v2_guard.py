@@ -3,8 +3,6 @@
 Apart from `v2_api`, because each start needs it, and must not import the web framework for it.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.log import log_warn
 from etcdkit.embed.settings.config import V2_NOT_YET, Config
 from etcdkit.server.server import Server

@@ -4,8 +4,6 @@ It is alive: a restart would only begin the wait or the download again. It is no
 serve these checks, too, because `etcdctl doctor` knows no other port of a member that lists no members.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Sequence

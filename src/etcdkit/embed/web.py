@@ -1,7 +1,5 @@
 """The HTTP/1.1 services of a member: /health, /metrics, JSON gateway, v2 API, dashboard; and those for its peers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from functools import partial

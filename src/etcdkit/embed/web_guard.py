@@ -1,7 +1,5 @@
 """Builds the guard against web pages from the settings of a member or a v2 proxy."""
 
-from __future__ import annotations
-
 import logging
 import socket
 from typing import Final

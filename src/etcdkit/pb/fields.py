@@ -1,7 +1,5 @@
 """Describes message fields in the same way with all supported versions of protobuf."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

@@ -5,8 +5,6 @@ accept more than the protobuf library does: tags of up to ten bytes, and groups 
 refuse such an entry or record would stop the member, or let it diverge.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from google.protobuf.message import DecodeError

@@ -4,8 +4,6 @@ A URL does not identify a member. Several members may advertise one load balance
 member of another cluster, even to one with the same member ID.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -9,8 +9,6 @@ what etcd writes. The decoders accept both forms.
 Upstream: raft/raftpb/raft.proto.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.varint import encode_varint

@@ -1,7 +1,5 @@
 """Connections to members, with the error texts of Go's dialer."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable

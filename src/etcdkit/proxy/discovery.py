@@ -6,8 +6,6 @@ must be one for the domain, too (etcd only connects).
 Upstream: etcdmain.discoverEndpoints, transport.ValidateSecureEndpoints.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from dataclasses import dataclass

@@ -11,8 +11,6 @@ Rules
 Upstream: raftpb/confchange.go.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.go.text import quote

@@ -14,8 +14,6 @@ Rules
 The texts of the errors are upstream's. Upstream: raft/confchange.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

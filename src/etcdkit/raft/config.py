@@ -3,8 +3,6 @@
 The defaults are those of etcd's server (server/etcdserver/raft.go), if it sets any.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final, Protocol
 

@@ -10,8 +10,6 @@ in our configuration.
 Upstream: raft/util.go, raftpb/raft.proto.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 FOLLOWER: Final = 0

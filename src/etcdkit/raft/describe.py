@@ -5,8 +5,6 @@ Only texts that consist of lines end in a newline (`describe_entries`, `describe
 Upstream: raft/util.go.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.go.text import quote
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, HardState, Message, Snapshot

@@ -14,8 +14,6 @@ Rules
 Upstream: raft.hup, raft.campaign, raft.poll.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.raft.constants import (
     CAMPAIGN_TRANSFER_CONTEXT,

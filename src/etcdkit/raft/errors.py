@@ -7,8 +7,6 @@ There are three groups:
     `etcdkit.base.invariant.InvariantError` instead.
 """
 
-from __future__ import annotations
-
 
 class RaftError(Exception):
     """A step that was refused; nothing has changed."""

@@ -13,8 +13,6 @@ Rules
 Upstream: raft.handleAppendEntries, raft.handleHeartbeat, raft.handleSnapshot, raft.restore.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ConfState, Message, Snapshot
 from etcdkit.raft.constants import FOLLOWER, MSG_APP_RESP, MSG_HEARTBEAT_RESP, NO_MEMBER

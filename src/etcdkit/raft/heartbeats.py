@@ -3,8 +3,6 @@
 Upstream: raft.sendHeartbeat, raft.bcastHeartbeat.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_HEARTBEAT
 from etcdkit.raft.raft import Raft

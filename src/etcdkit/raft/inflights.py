@@ -8,8 +8,6 @@ Rules
 Upstream: raft/tracker/inflights.go.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from etcdkit.base.invariant import InvariantError

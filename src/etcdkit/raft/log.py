@@ -14,8 +14,6 @@ Rules
 Upstream: raft/log.go.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from etcdkit.base.invariant import EntriesLost, InvariantError

@@ -13,8 +13,6 @@ Rules
 Upstream: raft/tracker/tracker.go (Config).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from etcdkit.base.invariant import InvariantError

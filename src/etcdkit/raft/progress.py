@@ -13,8 +13,6 @@ Rules
 Upstream: raft/tracker/progress.go, raft/tracker/state.go.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.invariant import InvariantError

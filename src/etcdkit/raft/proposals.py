@@ -9,8 +9,6 @@ Rules
 Upstream: stepLeader's MsgProp.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.raft.change_codec import LeaveOrChanges, decode_entry, describe_entry_change
 from etcdkit.raft.constants import NO_MEMBER

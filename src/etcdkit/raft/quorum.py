@@ -9,8 +9,6 @@ Rules
 Upstream: raft/quorum.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

@@ -12,8 +12,6 @@ Rules
 Upstream: raft/raft.go.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import Entry, HardState, Message
 from etcdkit.raft.config import RaftConfig

@@ -19,8 +19,6 @@ Rules
 Upstream: raft/rawnode.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdkit.base.invariant import InvariantError

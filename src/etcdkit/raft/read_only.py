@@ -10,8 +10,6 @@ Rules
 Upstream: raft/read_only.go. Thesis 6.4.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import Message
 

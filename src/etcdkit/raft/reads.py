@@ -35,8 +35,6 @@ all. As this departs from upstream, the simulator has planted bugs for it.
 Upstream: raft/read_only.go, stepLeader's MsgReadIndex. It always asks all members.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.config import LEASE_BASED
 from etcdkit.raft.constants import LEADER, MSG_READ_INDEX_RESP, NO_MEMBER

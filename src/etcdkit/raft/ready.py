@@ -17,8 +17,6 @@ Rules
 Upstream: raft/rawnode.go, raft/doc.go.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Entry, HardState, Message, Snapshot
 from etcdkit.raft.constants import (
     LOCAL_APPEND_THREAD,

@@ -9,8 +9,6 @@ Rules
 Upstream: raft.applyConfChange, raft.switchToConfig, raft.appliedTo.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE_V2, ConfState, Entry
 from etcdkit.raft.change_codec import LeaveOrChanges

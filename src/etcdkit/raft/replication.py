@@ -12,8 +12,6 @@ Rules
 Upstream: raft.maybeSendAppend, stepLeader.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_APP, MSG_APP_RESP, MSG_SNAP, MSG_TIMEOUT_NOW

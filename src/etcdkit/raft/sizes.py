@@ -6,8 +6,6 @@ Rules
     payload lengths is ten times cheaper than measuring varints.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb.raft_values import Entry

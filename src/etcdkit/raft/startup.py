@@ -3,8 +3,6 @@
 Upstream: raft.newRaft, RawNode.Bootstrap.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdkit.base.invariant import InvariantError

@@ -3,8 +3,6 @@
 Upstream: raft/status.go.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import HardState
 from etcdkit.raft.constants import LEADER, ROLE_NAMES
 from etcdkit.raft.membership import Membership

@@ -7,8 +7,6 @@
 Upstream: raft.Step, stepLeader, stepCandidate, stepFollower.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft import election, following, reads, replication, transfer

@@ -17,8 +17,6 @@ us), appending extends its tail; neither copies entries.
 Upstream: raft/storage.go.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple, Protocol

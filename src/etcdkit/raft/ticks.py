@@ -3,8 +3,6 @@
 Upstream: raft.tickElection, raft.tickHeartbeat.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import LEADER, MSG_BEAT, MSG_CHECK_QUORUM, MSG_HUP, NO_MEMBER
 from etcdkit.raft.raft import Raft

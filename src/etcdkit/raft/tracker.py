@@ -8,8 +8,6 @@ Rules
 Upstream: raft/tracker/tracker.go.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import InvariantError
 from etcdkit.raft.inflights import Inflights
 from etcdkit.raft.membership import Membership

@@ -9,8 +9,6 @@ Rules
 Upstream: stepLeader's MsgTransferLeader, stepFollower's MsgForgetLeader.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.config import LEASE_BASED
 from etcdkit.raft.constants import NO_MEMBER

@@ -13,8 +13,6 @@ Rules
 Upstream: raft/log_unstable.go.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import Entry, Snapshot
 from etcdkit.raft.config import Logger

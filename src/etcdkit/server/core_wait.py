@@ -4,8 +4,6 @@ Linux counts that time for each thread. To read it before each piece of work wou
 it is sampled with each heartbeat, and a wait is counted from the last sample before the work.
 """
 
-from __future__ import annotations
-
 import os
 from collections import deque
 from collections.abc import Callable

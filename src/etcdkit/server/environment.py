@@ -6,8 +6,6 @@ That way the simulator also tests how the parts are connected. It needs a disk, 
 real ones, a run would take minutes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

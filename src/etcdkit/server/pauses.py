@@ -22,8 +22,6 @@ Other tasks are no pause, but delay some requests:
     deletion or long transaction, and the writes behind that.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from typing import Final

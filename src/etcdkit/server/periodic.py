@@ -4,8 +4,6 @@ Most of an idle member's CPU time goes into waking up. So a task whose interval 
 shares that one's timer. A late timer is not made up for: two ticks are always at least an interval apart.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

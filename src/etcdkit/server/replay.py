@@ -25,8 +25,6 @@ That takes many turns, and can outlast an election. Meanwhile the store is ahead
 A snapshot from the leader ends the replay, too: its index is above the commit index.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 

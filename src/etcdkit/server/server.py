@@ -19,8 +19,6 @@ The file is long because it is the only place that connects the parts: its order
 Upstream: etcdserver.EtcdServer.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable

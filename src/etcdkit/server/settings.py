@@ -7,8 +7,6 @@ Names are those of the flags. Quantities end in their unit. If 0 means "the defa
 property returns the value to use. Negative numbers, which etcd accepts too, mean the same.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Builds the state machine of a member from its recovered files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterator
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Whether a member's store still needs a witness after a self-repair. embed/self_repair sets it."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 

@@ -1,7 +1,5 @@
 """The end of a turn of the raft loop: serves all that has waited for entries to be applied."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import ConfState
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.consensus.raft_node import RaftNode

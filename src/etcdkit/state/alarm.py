@@ -6,8 +6,6 @@ empty. Alarms are raised and disarmed only through the log.
 Upstream: server/etcdserver/api/v3alarm.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdkit.pb import rpc_pb2

@@ -15,8 +15,6 @@ The price: without its WAL, a store can lack the last second of writes. --backen
 tenth, and about doubles the disk writes of a lightly loaded member.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.storage.schema import buckets

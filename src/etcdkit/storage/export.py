@@ -12,8 +12,6 @@ grows with each commit. So a slow reader gets the rest from a spool file, if the
 no name, so a crash leaves nothing. The export fails if the disk is nearly full and it holds more than is still free.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

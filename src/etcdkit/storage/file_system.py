@@ -1,7 +1,5 @@
 """Explains the errors of a file system that lacks what a member needs: locks and shared mappings."""
 
-from __future__ import annotations
-
 import errno
 import os
 from typing import Final

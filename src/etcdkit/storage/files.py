@@ -11,8 +11,6 @@ for a segment, and seconds for a store. A file stays whole if it has another nam
 that may not report every reader.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl

@@ -12,8 +12,6 @@ defragmentation waits, and gives way if readers hold it up. The defragmentation 
 must grow and has less than 128 MiB left, writes also wait for the running hashes.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from pathlib import Path
 from typing import Final

@@ -11,8 +11,6 @@ Copied pages could carry corruption along. So the sender verifies its store, and
 checks the file's SHA-256, and verifies the records again before the switch.
 """
 
-from __future__ import annotations
-
 import mmap
 import struct
 import sys

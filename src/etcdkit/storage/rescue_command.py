@@ -1,7 +1,5 @@
 """The command that helps if a member refuses its files: every such refusal names it (docs/operate/recovery.md)."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from pathlib import Path

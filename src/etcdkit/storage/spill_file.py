@@ -5,8 +5,6 @@ The file has no name and is never synced: it ends with the process. Losing it co
 Threads: `write` and `close` belong to the disk thread. The event loop reads the pieces that `write` has returned.
 """
 
-from __future__ import annotations
-
 import errno
 import marshal
 import os

@@ -6,8 +6,6 @@ The plan follows from the volume's size, not from its free space. So other progr
 and cost no history.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from pathlib import Path

@@ -8,8 +8,6 @@ Members use free ports on 127.0.0.1, and under 2 MB of temporary files. Those of
 their log (upstream: 125 MB); the PATH is not searched for it. Members exit with the tests, even after a crash.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

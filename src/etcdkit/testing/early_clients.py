@@ -3,8 +3,6 @@
 Such a client, often made at import, points at the developer's own cluster. A test must not write there.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from functools import partial

@@ -6,8 +6,6 @@ secure_server = factories.etcd_server(tls=True, root_password="secret")
 secure_etcd = factories.etcd("secure_server")
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import AsyncIterator, Iterator, Sequence

@@ -3,8 +3,6 @@
 pytest's `--show-capture=no` hides it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final

@@ -5,8 +5,6 @@ The line `etcd:` in pytest's header names the program. Without the extra `server
 they fail instead.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import re

@@ -1,7 +1,5 @@
 """Ends the registrations, schedules and workers that a test leaves open: each would write again in the next test."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from typing import Any

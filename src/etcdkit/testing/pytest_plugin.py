@@ -17,8 +17,6 @@ Between tests
     failures end quickly.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Generator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder

@@ -5,8 +5,6 @@ prefix that its clients put before all keys. Then each deletes only its own keys
 namespace, so they stay.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Access of tests to a running etcd: get clients, let leases expire, delete everything."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from contextlib import suppress
 from dataclasses import replace

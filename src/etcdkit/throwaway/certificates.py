@@ -1,7 +1,5 @@
 """Certificates for members of a test with TLS: an authority of their own, and a certificate for this machine."""
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 from pathlib import Path

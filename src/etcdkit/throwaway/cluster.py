@@ -5,8 +5,6 @@ with EtcdCluster() as cluster, cluster.client() as client:
     client.put("greeting", "hello")        # the two others elect a leader, and go on
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ with Link(server.endpoint) as link, RpcClient([link.endpoint]) as client:
     link.cut()          # nothing arrives any more, and neither side gets an error
 """
 
-from __future__ import annotations
-
 from typing import Final, Self
 
 from etcdkit.base.display.reprs import describe

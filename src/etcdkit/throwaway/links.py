@@ -6,8 +6,6 @@ A cut link is silent: connections stay open, and what is sent arrives when the l
 of a real network. That needs no root rights, and works with members of any program.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

@@ -1,7 +1,5 @@
 """One member of a test: its ports, its files, and its process, which may be killed, paused and started again."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 import threading

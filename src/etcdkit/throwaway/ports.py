@@ -5,8 +5,6 @@ finds its port free. Each process takes them from a block of its own, so tests t
 ones. Another program may take one before the member does; then the start is tried again with new ones.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import threading

@@ -1,7 +1,5 @@
 """A process that was started for tests, by the launcher of this process (see `cli/etcd/launcher.py`)."""
 
-from __future__ import annotations
-
 import atexit
 import json
 import os

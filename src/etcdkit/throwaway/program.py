@@ -1,7 +1,5 @@
 """The program that members of a test run, with its flags and its certificate."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass

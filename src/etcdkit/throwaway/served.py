@@ -1,7 +1,5 @@
 """Common part of a member and a cluster for tests: they start, stop, and begin again from nothing."""
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from collections.abc import Sequence

@@ -6,8 +6,6 @@
 Ports are free ones, and the data lie in a temporary folder. At the end the process is killed and the folder removed.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.throwaway.member import EtcdMember, describe

@@ -1,7 +1,5 @@
 """Address and user of an etcd for tests; makes clients for it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final

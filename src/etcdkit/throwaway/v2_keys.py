@@ -1,7 +1,5 @@
 """Deletes the keys of the v2 API, which has a store of its own."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from http import HTTPStatus

@@ -6,8 +6,6 @@ kernel's queue until their timeouts end.
 If `accept` fails, usually for lack of file descriptors, connections wait in that queue and it is tried again later.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

@@ -4,8 +4,6 @@ A busy loop never blocks. It releases the GIL for each poll, but takes it back b
 each release restarts that thread's switch interval. A WAL sync on the disk thread then waits for tens of milliseconds.
 """
 
-from __future__ import annotations
-
 from time import sleep
 from typing import Final
 

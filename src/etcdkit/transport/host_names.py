@@ -1,7 +1,5 @@
 """Look-ups and TCP connections in an event loop. The loop's own look-ups are not used: see `dial.lookup`."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable

@@ -15,8 +15,6 @@ Rules
   * An exception in the application is a bug here: status 500, and the loop's exception handler gets it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, MutableMapping
 from contextlib import suppress

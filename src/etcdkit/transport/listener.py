@@ -16,8 +16,6 @@ Rules
         listen tcp 127.0.0.1:2379: bind: address already in use
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -14,8 +14,6 @@ Rules
     the member's files and its own connections; client ports reserve more, for connections from other members.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -3,8 +3,6 @@
 The C library returns only the first line or record. A Kubernetes pod has one record for each Service that selects it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from ipaddress import ip_address

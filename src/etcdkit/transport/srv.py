@@ -1,7 +1,5 @@
 """Looks up SRV records as Go's resolver does, for members, proxies and clients."""
 
-from __future__ import annotations
-
 import io
 from contextlib import suppress
 from pathlib import Path

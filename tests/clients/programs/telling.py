@@ -3,8 +3,6 @@
 Standard library only: the programs run in environments where nothing of ours is installed.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 With a third one, `users`, it shows what a user may do after authentication was enabled.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import io

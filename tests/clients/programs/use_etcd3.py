@@ -3,8 +3,6 @@
 It knows the API of etcd 3.2; of its answers those are told that do not depend on the clock or the version.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

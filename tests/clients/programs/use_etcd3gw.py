@@ -3,8 +3,6 @@
 It speaks to the JSON gateway, and its watches read one JSON document per HTTP chunk.
 """
 
-from __future__ import annotations
-
 import base64
 import sys
 from typing import Any

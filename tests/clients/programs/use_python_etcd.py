@@ -3,8 +3,6 @@
 It speaks the v2 API. Dates, times to live and random ids are not told.
 """
 
-from __future__ import annotations
-
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice

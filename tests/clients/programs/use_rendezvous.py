@@ -12,8 +12,6 @@ The member's data lies in the folder given as argument.
 A newcomer to a final round waits until one of its workers is gone. It then deletes the state, and a new round begins.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

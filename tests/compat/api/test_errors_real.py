@@ -5,8 +5,6 @@ many requests, server stopped, learner and member errors (they need a cluster), 
 full database is in tests/e2e/disk/test_quota_and_alarms.py, errors of watches in test_watch_real.py.
 """
 
-from __future__ import annotations
-
 import bisect
 import socket
 from collections.abc import Callable

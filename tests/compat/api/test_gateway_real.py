@@ -1,7 +1,5 @@
 """The JSON gateway of the real etcd and ours: the same requests, the same bytes back."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Final

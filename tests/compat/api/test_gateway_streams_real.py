@@ -1,7 +1,5 @@
 """The gateway's WebSockets, snapshot stream and random work, on the real etcd and ours."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

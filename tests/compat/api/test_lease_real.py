@@ -3,8 +3,6 @@
 Seconds that pass differ between runs: a remaining TTL is compared as "the granted one, or a little less".
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Final
 

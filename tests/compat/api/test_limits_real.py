@@ -1,7 +1,5 @@
 """Limits on requests, at the very byte and number where the real etcd 3.5.1 refuses: size and operations."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Locks and elections of the real etcd and ours: the same steps, the same answers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -3,8 +3,6 @@
 Both servers run one after the other with the same name, ports and token, so that ids, headers and Hash() agree too.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

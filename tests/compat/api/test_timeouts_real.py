@@ -4,8 +4,6 @@ What waited for a leader in vain 3.5.1 answers with code Unknown; 3.5.33, with a
 the same text, and so do we.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

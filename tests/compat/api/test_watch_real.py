@@ -4,8 +4,6 @@ How events are grouped into responses may differ; that one revision is never spl
 that were asked for) is checked on each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

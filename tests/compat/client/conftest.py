@@ -1,7 +1,5 @@
 """For the tests of queues: our member and Go's, both clients, and a namespace for each test."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit import Client

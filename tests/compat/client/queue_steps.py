@@ -1,7 +1,5 @@
 """Steps that the tests of queues share. They work with both clients."""
 
-from __future__ import annotations
-
 from tests.support.client_halves import block, enter, leave
 from tests.support.patience import PATIENCE_SECONDS
 

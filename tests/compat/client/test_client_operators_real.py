@@ -1,7 +1,5 @@
 """`client.auth` and `client.maintenance` beside the real etcdctl: the same words have the same effect."""
 
-from __future__ import annotations
-
 import subprocess
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Ids, delays, attempts, schedules and the cost of a queue, with both clients, on ours and on Go's etcd."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """What an operator sees of a queue, and can do to it: with both clients, on ours and on Go's etcd."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from datetime import UTC, datetime, timedelta

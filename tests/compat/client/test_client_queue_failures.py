@@ -1,7 +1,5 @@
 """How an attempt can end badly, and what the job then says: with both clients, on ours and on Go's etcd."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import contextmanager

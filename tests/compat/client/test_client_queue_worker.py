@@ -1,7 +1,5 @@
 """`queue.work` with bad jobs, outages and shutdowns: with both clients, on ours and on Go's etcd."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import signal

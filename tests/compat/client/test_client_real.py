@@ -1,7 +1,5 @@
 """Both Python clients against a real etcd 3.5.1: every noun, fail-over, resumed watches, renewed tokens."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import subprocess

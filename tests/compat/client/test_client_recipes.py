@@ -1,7 +1,5 @@
 """Locks, semaphores, updates, registrations, queues, scans and mirrors of both clients, on ours and on Go's etcd."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import logging

@@ -3,8 +3,6 @@
 Leases are long, and most clients have no timeout: a wait that misses its reason to go on never ends.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil

@@ -6,8 +6,6 @@
 The follower waits for an entry that never comes. It cannot know that, only that the connection was lost meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import urllib.request

@@ -1,7 +1,5 @@
 """The Python client, both halves, on a member of ours and on the real etcd 3.5.1."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

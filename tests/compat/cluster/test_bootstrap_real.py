@@ -4,8 +4,6 @@ Its logs must begin with what we would write; whom it refuses we refuse in the s
 real etcd takes for a cluster of one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """A follower of ours forwards many keep-alives over TLS, to each kind of leader."""
 
-from __future__ import annotations
-
 import re
 
 import grpc

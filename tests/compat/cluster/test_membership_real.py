@@ -1,7 +1,5 @@
 """Membership changes on a member of one, real and ours: the same answers, refusals, buckets and log entries."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import urllib.request

@@ -5,8 +5,6 @@ themselves and may be late with. Watches at all members tell the same events. In
 raised and put down, and the membership changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

@@ -1,7 +1,5 @@
 """Unusual encodings in a mixed cluster: whichever member proposes a request, all do what upstream alone does."""
 
-from __future__ import annotations
-
 import random
 from contextlib import contextmanager
 from dataclasses import replace

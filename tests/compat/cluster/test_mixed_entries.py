@@ -1,7 +1,5 @@
 """What only Go members put into the log: ours applies it as they do, lives on after a restart, and hands it on."""
 
-from __future__ import annotations
-
 import random
 import time
 from pathlib import Path

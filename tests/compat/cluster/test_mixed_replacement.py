@@ -8,8 +8,6 @@ we wrote, a real one cannot read), and a new member that joins as a learner befo
 ended by SIGTERM only: 3.5.1 loses entries when it is killed (etcd issue 13766).
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

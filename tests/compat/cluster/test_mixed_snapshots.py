@@ -3,8 +3,6 @@
 3.5.1 keeps 5,000 entries behind a snapshot whatever its flags say, so that many go by while a member is away.
 """
 
-from __future__ import annotations
-
 import json
 import urllib.parse
 import urllib.request

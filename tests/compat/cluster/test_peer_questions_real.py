@@ -5,8 +5,6 @@ our questions to a real cluster                leases, promotions, versions, has
 a real follower's questions to its leader      recorded on the way, replayed against ours
 """
 
-from __future__ import annotations
-
 import asyncio
 import http.client
 import json

@@ -4,8 +4,6 @@ The member on our side is the transport alone, with a follower of a few lines be
 as a learner, so that the real member keeps its quorum, until a test promotes it and every write needs our word.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

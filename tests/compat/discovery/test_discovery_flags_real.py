@@ -4,8 +4,6 @@ Which of two times is the shorter one shows in what a member says of a service t
 silent: "i/o timeout" comes of the dial's, "context deadline exceeded" alone of the request's.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

@@ -1,7 +1,5 @@
 """A member of ours as discovery service: three members, real or ours, follow docs/deploy/proxies.md."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import uuid

@@ -3,8 +3,6 @@
 A member that is told to discover its cluster through them is started as a process and ends up in a cluster of its own.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`etcdctl --discovery-srv` against the same name server: the real one and ours."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Final

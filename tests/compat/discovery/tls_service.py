@@ -1,7 +1,5 @@
 """A discovery service with TLS, a proxy before it, and members that use it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import ssl

@@ -3,8 +3,6 @@
 So the verdict does not depend on the machine's speed. What a whole run prints stands in tests/unit/cli/etcdctl/command.
 """
 
-from __future__ import annotations
-
 import re
 import signal
 import subprocess

@@ -4,8 +4,6 @@ Ids of added members hold the time of their addition, so a change is made by eac
 and the ids (and what is sorted by them) are levelled.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ Ids of leases and revisions are masked where the programs run one after the othe
 same, so their output must be equal to the byte.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import signal

@@ -13,8 +13,6 @@ No command depends on the machine's speed: a living server is given PATIENCE_SEC
 up, a longer limit decides if the outcomes differ with a short one.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

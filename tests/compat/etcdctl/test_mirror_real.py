@@ -3,8 +3,6 @@
 Both have to write the same transactions in the same order, also after source and destination were started again.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

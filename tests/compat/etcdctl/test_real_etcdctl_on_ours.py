@@ -4,8 +4,6 @@ Levelled before comparing: durations and time stamps, the server's version, and 
 here and bbolt there. Ids, revisions, terms and Raft indexes are equal, because names and ports are.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

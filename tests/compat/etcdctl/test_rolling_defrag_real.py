@@ -1,7 +1,5 @@
 """A rolling defragmentation of real members, and of ours."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

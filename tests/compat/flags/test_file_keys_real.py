@@ -1,7 +1,5 @@
 """The table of keys is that of Go's source, and the keys about access let the same clients in as with Go's etcd."""
 
-from __future__ import annotations
-
 import json
 import re
 import ssl

@@ -4,8 +4,6 @@ The real one's answers stand in flag_answers.jsonl, made by tools/flag_answers.p
 are read and checked as far as that goes without listening or asking others.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

@@ -4,8 +4,6 @@ Compared are the exit code, the line before the usage (exit 2), and of the log t
 and error. Rows in DIFFERENT are where we differ, each with its reason.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The flags of the log, by real processes: what 3.5.1 writes where, ours writes there, too."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

@@ -4,8 +4,6 @@
 later releases do. Its peers speak without TLS where a URL says `unixs`, so only ours are tried there.
 """
 
-from __future__ import annotations
-
 import http.client
 import socket
 import subprocess

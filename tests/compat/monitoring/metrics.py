@@ -1,7 +1,5 @@
 """Reads a member's metrics, and names those that only one of the two programs has."""
 
-from __future__ import annotations
-
 import http.client
 import re
 from typing import Final, NamedTuple

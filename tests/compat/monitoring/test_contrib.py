@@ -1,7 +1,5 @@
 """What lies in contrib/ works: the rules load, and no rule or panel names a metric that /metrics has not."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

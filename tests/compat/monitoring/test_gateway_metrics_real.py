@@ -1,7 +1,5 @@
 """Calls through the JSON gateway in /metrics, beside the real etcd 3.5.1: its gateway is a client of its own port."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

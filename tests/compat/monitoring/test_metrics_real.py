@@ -3,8 +3,6 @@
 What is meant to differ stands in `test_ops_real`, with its reason; any other difference fails.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

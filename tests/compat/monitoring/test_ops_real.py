@@ -3,8 +3,6 @@
 Every difference that is meant stands in a table here, with its reason; any other fails.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Compared are the lines as they are, but for times and request ids. What 3.5.1 ca
 level debug it tells of every call by the same line.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

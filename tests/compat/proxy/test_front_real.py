@@ -2,8 +2,6 @@
 which 3.5.1 does not have yet.
 """
 
-from __future__ import annotations
-
 import http.client
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """`etcd grpc-proxy`: the real one's words, the same answers as without a proxy, and less work for members."""
 
-from __future__ import annotations
-
 import re
 import urllib.request
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The proxies know every flag of upstream's."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 

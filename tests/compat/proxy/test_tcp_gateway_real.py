@@ -1,7 +1,5 @@
 """`etcd gateway`: the same words as the real one's, and a cluster that is served while members behind it die."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Opens a stream, and tells whether it was allowed."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from etcdkit.base.errors import EtcdError

@@ -1,7 +1,5 @@
 """Authentication in a mixed cluster: real members and ours apply the same entries alike, whoever proposed them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Who may do what: every method, by everybody who could ask, answered by ours and the real etcd 3.5.1 alike."""
 
-from __future__ import annotations
-
 import http.client
 import json
 from pathlib import Path

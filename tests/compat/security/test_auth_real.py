@@ -1,7 +1,5 @@
 """Users, roles and permissions: ours and the real etcd 3.5.1 answer alike."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from pathlib import Path

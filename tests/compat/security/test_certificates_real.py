@@ -4,8 +4,6 @@ The client ports are unix sockets, whose file names are the host names. Both ser
 each handshake. ETCDKIT_ALL_CERTIFICATES=1 runs all rows; without it, tests/unit has the others for our side alone.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

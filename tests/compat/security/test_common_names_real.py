@@ -1,7 +1,5 @@
 """The common name of a client's certificate as a user: ours and the real etcd 3.5.1 let in the same."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import ssl

@@ -4,8 +4,6 @@ The servers have the same name, URLs and token, so that ids and revisions agree;
 left. What `stty` says about a standard input that is no terminal is left out: only the real one runs it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from pathlib import Path

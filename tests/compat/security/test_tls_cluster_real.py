@@ -1,7 +1,5 @@
 """Clusters whose members speak TLS with each other: of ours alone, and with the real 3.5.1 among them."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 3.5.1 speaks nothing newer than TLS 1.2; later releases of 3.5 do, and so do we.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import subprocess

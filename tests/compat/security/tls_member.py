@@ -1,7 +1,5 @@
 """Starts a member that serves its clients with TLS."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.support.harness import EtcdProcess, start_etcd

@@ -1,7 +1,5 @@
 """Requests of every kind that reaches the log, also strange ones."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdkit.pb import auth_pb2

@@ -1,7 +1,5 @@
 """Regular backups of a real etcd, and of ours."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -5,8 +5,6 @@ ours is LMDB. So ours takes a `db` over by itself, and a real etcd needs one exp
 as the last thing, saved as `member/snap/db` without its trailing SHA-256. Nothing else is needed.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Sequence
 from pathlib import Path

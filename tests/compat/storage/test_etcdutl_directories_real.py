@@ -1,7 +1,5 @@
 """etcdutl on whole data directories: the real 3.5.1 judges the words, and running members judge the results."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -6,8 +6,6 @@ of its own for archives, and says when a restore makes a cluster of one member. 
 and its panics beyond the exit code.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Real etcd, ours, real etcd: `etcdutl export-data-dir` gives the member back with everything in it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import urllib.request

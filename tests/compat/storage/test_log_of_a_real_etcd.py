@@ -1,7 +1,5 @@
 """A log that a real etcd wrote, with what only Go writes: each entry is understood, and does the same here."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

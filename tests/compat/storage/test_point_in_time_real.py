@@ -4,8 +4,6 @@ A client writes and notes what each revision means. Meanwhile `etcdctl snapshot 
 Then restored databases are compared with the notes.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,7 +1,5 @@
 """`snapshot restore --bump-revision N --mark-compacted`: the real etcd and ours start from it and say the same."""
 
-from __future__ import annotations
-
 import dataclasses
 import shutil
 import subprocess

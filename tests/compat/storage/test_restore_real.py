@@ -7,8 +7,6 @@ ours         real etcdutl  a real etcd
 ours         ours          ours, and a real etcd
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Sequence

@@ -7,8 +7,6 @@
 `make round-trip` does it with 100,000 keys and 20 kills of each conversion.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

@@ -1,7 +1,5 @@
 """WAL, `.snap` and v2 store, judged by the real etcd 3.5.1: it wrote what we read, and starts from what we wrote."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

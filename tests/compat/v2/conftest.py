@@ -1,7 +1,5 @@
 """The programs of API 2's etcdctl."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.machine import UNPACKED, need

@@ -1,7 +1,5 @@
 """Runs API 2's etcdctl, ours or upstream's, and levels what may differ between their outputs."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """`etcdctl backup` of ours on the files of a real etcd 3.4: the same words, and either etcd starts on either copy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

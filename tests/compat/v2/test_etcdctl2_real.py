@@ -5,8 +5,6 @@ even indexes agree. What may differ is levelled: times, ids of members that are 
 and the wording of help pages (their layout, names and defaults are compared).
 """
 
-from __future__ import annotations
-
 import shlex
 import signal
 import subprocess

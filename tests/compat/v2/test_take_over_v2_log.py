@@ -1,7 +1,5 @@
 """A log that a real etcd wrote while it served v2 clients too: ours takes it over."""
 
-from __future__ import annotations
-
 import urllib.request
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Users and roles of the v2 API, ours and the real etcd's 3.4.23: the same requests, equal answers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

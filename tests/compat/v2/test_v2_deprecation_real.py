@@ -1,7 +1,5 @@
 """--v2-deprecation: keys of the v2 API that a real member has taken into its snapshot, judged by it and by ours."""
 
-from __future__ import annotations
-
 import shutil
 import urllib.request
 from pathlib import Path

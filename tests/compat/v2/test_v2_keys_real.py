@@ -3,8 +3,6 @@
 ETCDKIT_V2_SEEDS=10 ETCDKIT_V2_STEPS=2000 (`make v2-compare`) is the long form.
 """
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """v2 keys in a cluster of two real 3.5.1 and one of ours: whoever leads and whoever is asked, all hold one tree."""
 
-from __future__ import annotations
-
 import random
 import re
 import time

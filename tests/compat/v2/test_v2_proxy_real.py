@@ -1,7 +1,5 @@
 """`etcd --proxy`: the same answers as through the proxy of etcd 3.4, and members behind it that die."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

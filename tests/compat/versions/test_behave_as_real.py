@@ -3,8 +3,6 @@
 One member of each kind answers all questions; each test compares one topic.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from types import SimpleNamespace

@@ -4,8 +4,6 @@
 done; what it did is compared.
 """
 
-from __future__ import annotations
-
 import http.client
 from pathlib import Path
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """With ETCDCTL_BEHAVE_AS, our etcdctl and etcdutl print what those of Go's etcd 3.6 and 3.7 print."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`etcdctl snapshot save` as a process that starts in milliseconds, because it is forked after its imports."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import resource

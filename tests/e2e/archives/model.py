@@ -1,7 +1,5 @@
 """What a cluster had at each revision. A restore, or the loss of its data, begins a new life."""
 
-from __future__ import annotations
-
 import time
 from typing import NamedTuple
 

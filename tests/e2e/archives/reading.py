@@ -1,7 +1,5 @@
 """Reads a folder of archives: its keys after a restore, and its metrics."""
 
-from __future__ import annotations
-
 import time
 
 from etcdkit.admin.backup.saver import METRICS_NAME

@@ -1,7 +1,5 @@
 """One random run: a member, an archiver and their accidents, beside the model."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import random

@@ -1,7 +1,5 @@
 """Users and roles change between archives: no restore gives a later secret to an earlier user."""
 
-from __future__ import annotations
-
 import shutil
 from itertools import pairwise
 

@@ -5,8 +5,6 @@ that revision, or is refused; and the last good archive of each history stays. `
 A seed fixes the steps, but not how they overlap with the archiver.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

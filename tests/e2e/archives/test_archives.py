@@ -1,7 +1,5 @@
 """The archiver on a bad day: an emptied cluster, an upload that fails, a folder of an older version."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

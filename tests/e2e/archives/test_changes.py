@@ -1,7 +1,5 @@
 """Backups that keep running while their folder, their disk, their certificates or the cluster's alarms change."""
 
-from __future__ import annotations
-
 import os
 import pty
 import subprocess

@@ -12,8 +12,6 @@ An honest client writes at a steady pace to the attacked member, before and duri
 It measures time, so nothing else should run meanwhile; it is no part of `make test`. Exits with 1 when one is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -6,8 +6,6 @@ One connection at a time where it floods, IDLE_CONNECTIONS where it dawdles; wha
 once. `ATTACKS` has all names.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

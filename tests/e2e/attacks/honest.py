@@ -1,7 +1,5 @@
 """The honest client of the campaign: writes at a steady pace, and times every answer."""
 
-from __future__ import annotations
-
 import time
 from typing import Final
 

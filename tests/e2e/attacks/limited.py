@@ -5,8 +5,6 @@
 The flooder asks again as soon as it has an answer. This measures time, so nothing else should run meanwhile.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import multiprocessing

@@ -1,7 +1,5 @@
 """What the campaigns of the client and of its services share."""
 
-from __future__ import annotations
-
 import os
 import time
 from typing import Final

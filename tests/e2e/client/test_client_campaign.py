@@ -17,8 +17,6 @@ nginx; those that know only one member, and those that check the results, always
 `make client-campaign` troubles them more often, with more versions of Go's etcd.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

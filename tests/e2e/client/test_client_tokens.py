@@ -1,7 +1,5 @@
 """Tokens of clients that stay: they expire, and a member that starts again knows none. Commands go on with new ones."""
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ No instance ends by itself, no job is finished twice, and no sound job fails. `m
 restarts, and outages that are longer than a job's lease.
 """
 
-from __future__ import annotations
-
 import re
 import signal
 import subprocess

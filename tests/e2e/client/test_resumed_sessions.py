@@ -1,7 +1,5 @@
 """Every port of every program refuses a revoked certificate that resumes its session."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from contextlib import ExitStack

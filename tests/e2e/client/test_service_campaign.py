@@ -7,8 +7,6 @@
 `make client-campaign` runs it for 200 due times.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import signal

@@ -1,7 +1,5 @@
 """The blocks of docs/develop/testing.md, as a user runs them. The sample project: tests/clients/test_wheels.py."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

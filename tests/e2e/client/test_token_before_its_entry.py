@@ -1,7 +1,5 @@
 """A token that one member gave, shown to another that has not heard of it yet: it waits, as etcd does."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

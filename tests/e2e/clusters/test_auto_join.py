@@ -1,7 +1,5 @@
 """--auto-join and the leader's place with real processes, under writes. Each command line stays as it is."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import ssl

@@ -6,8 +6,6 @@ No put is applied twice.
 ETCDKIT_CLUSTER_ROUNDS sets the rounds (10 in `make test`); a failure names the seed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -1,7 +1,5 @@
 """Members that come and go, as whole processes, told to by the real etcdctl."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

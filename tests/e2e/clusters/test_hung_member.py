@@ -1,7 +1,5 @@
 """Clients whose member hangs without closing its connections: they go on at another one."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """--initial-root-password-file on real members."""
 
-from __future__ import annotations
-
 import http.client
 import itertools
 import random

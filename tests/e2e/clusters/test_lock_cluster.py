@@ -1,7 +1,5 @@
 """A lock asked for through all members of a cluster of ours: one at a time holds it, also when the leader dies."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

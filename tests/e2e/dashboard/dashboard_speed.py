@@ -6,8 +6,6 @@ The keys lie below /registry/, in 200 folders. The other client puts one key aft
 who opens folders, searches and looks at the cluster all the time.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import sys

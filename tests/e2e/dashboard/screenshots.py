@@ -4,8 +4,6 @@ The pages look as in the reader's browser with the font Inter, if that is instal
 On a busy disk, the members are marked as slow: set TMPDIR to a folder in memory.
 """
 
-from __future__ import annotations
-
 import math
 import random
 import tempfile

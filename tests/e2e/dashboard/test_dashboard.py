@@ -1,7 +1,5 @@
 """The dashboard in a real browser. `make browser` runs these tests alone."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

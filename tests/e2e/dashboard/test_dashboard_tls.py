@@ -1,7 +1,5 @@
 """The dashboard of members that speak TLS, with Go's etcd among them: `make browser`."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -3,8 +3,6 @@
 ETCDKIT_CRASH_ROUNDS sets the rounds (30 in `make test`); a failure names the seed and the round.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import threading

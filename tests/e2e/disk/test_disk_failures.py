@@ -3,8 +3,6 @@
 The kernel refuses for us: RLIMIT_FSIZE, set on the running member, makes every write beyond an offset fail (EFBIG).
 """
 
-from __future__ import annotations
-
 import json
 import resource
 from pathlib import Path

@@ -3,8 +3,6 @@
 When exactly the quota is reached differs, since LMDB and bbolt files grow differently: everything after is compared.
 """
 
-from __future__ import annotations
-
 import http.client
 from pathlib import Path
 from typing import Any, Final

@@ -3,8 +3,6 @@
 Each kind runs twice in a row, under writes, with 0.2, 0.8 and 1.5 times the store's size free.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

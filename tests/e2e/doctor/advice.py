@@ -1,7 +1,5 @@
 """Follows doctor's advice, as an operator does."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

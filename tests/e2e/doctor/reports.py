@@ -1,7 +1,5 @@
 """Runs `etcdctl doctor` on a cluster, and reads its report."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

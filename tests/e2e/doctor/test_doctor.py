@@ -1,7 +1,5 @@
 """`etcdctl doctor`: each finding on a real cluster that has the problem, and none on one that has not."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

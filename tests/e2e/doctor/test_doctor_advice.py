@@ -4,8 +4,6 @@ Critical advice is followed in test_doctor_critical.py, that about faults in tes
 `etcdctl` commands in test_doctor.py.
 """
 
-from __future__ import annotations
-
 import ssl
 import urllib.request
 

@@ -4,8 +4,6 @@ If a put fails at a member, or two members answer differently, the exit code is 
 no finding is left, and no key is lost.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

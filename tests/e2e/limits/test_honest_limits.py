@@ -1,7 +1,5 @@
 """The heaviest honest use of each limit of a connection (docs/start/limits.md, tests/security.md), by real clients."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import http.client

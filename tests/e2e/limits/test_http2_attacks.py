@@ -5,8 +5,6 @@ the attack is a flood, at most 64 MiB more memory, and an answer to an honest cl
 does the same for longer to a cluster, and measures time.
 """
 
-from __future__ import annotations
-
 import itertools
 import select
 import socket

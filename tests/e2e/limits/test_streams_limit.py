@@ -1,7 +1,5 @@
 """--max-concurrent-streams, which 3.5.1 does not have yet: announced, and held to."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

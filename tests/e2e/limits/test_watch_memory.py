@@ -1,7 +1,5 @@
 """Watch streams whose client reads nothing: what a connection costs is bounded, however many it has."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Callable, Iterator

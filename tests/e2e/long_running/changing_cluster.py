@@ -4,8 +4,6 @@ It needs a network of its own (`discovery_host.py`). Each member has a name belo
 itself has the addresses of all members, and SRV records.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

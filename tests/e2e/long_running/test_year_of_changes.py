@@ -3,8 +3,6 @@
 The test starts this module as a program on a host of its own, where all ports are free. The logs stay in `tmp_path`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import subprocess

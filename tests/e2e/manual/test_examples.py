@@ -4,8 +4,6 @@ Every test sees the shell scripts on our member and on the real etcd 3.4.23, and
 times to live are so long that nothing expires, except where a test waits for that.
 """
 
-from __future__ import annotations
-
 import http.client
 import os
 import re

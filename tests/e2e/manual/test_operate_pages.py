@@ -3,8 +3,6 @@
 Each page has a network of its own, so that its ports are free, and processes that end with its shell.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

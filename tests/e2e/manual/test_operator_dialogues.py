@@ -4,8 +4,6 @@ The programs are ours, and then the real 3.4.23, so that what stands here as the
 versions and times are masked. The dialogues themselves: operator_dialogues.py.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -4,8 +4,6 @@
 the end of a line stands for anything. Numbers are not compared.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The README and the tutorial, typed literally, and dialogues that follow the steps of other pages."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Measures a member's memory, and what its streams may hold."""
 
-from __future__ import annotations
-
 import re
 import threading
 from contextlib import contextmanager

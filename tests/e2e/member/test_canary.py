@@ -8,8 +8,6 @@ The letters of a simple token stand in the log of entries, for all members must 
 the token dies with the process. Nothing else may hold them.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

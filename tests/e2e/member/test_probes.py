@@ -1,7 +1,5 @@
 """/livez and /readyz of live members: well, corrupt, without a majority, and without a vote."""
 
-from __future__ import annotations
-
 import http.client
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """RangeStream of a live member: both clients, many readers who stall, and who asks a real 3.5.1 for it."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Many lives of one member, a snapshot every 50 entries, beside the real etcd 3.5.1: state, files, what is purged."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

@@ -1,7 +1,5 @@
 """How a member ends when it is asked to, and how it refuses to begin where another one is."""
 
-from __future__ import annotations
-
 import json
 import signal
 from pathlib import Path

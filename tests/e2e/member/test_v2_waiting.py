@@ -1,7 +1,5 @@
 """Clients of the v2 API that wait: many of them cost little, all hear of the event, and none is kept that hung up."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import resource

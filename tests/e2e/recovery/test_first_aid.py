@@ -8,8 +8,6 @@ The member was killed, so the end of the log is not in its store. `shorten_log` 
 member that has made many snapshots does not have either.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import struct

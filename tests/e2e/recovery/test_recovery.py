@@ -1,7 +1,5 @@
 """A member whose log is damaged names the command that saves its data, and it works (docs/operate/recovery.md)."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

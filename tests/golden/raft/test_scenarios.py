@@ -4,8 +4,6 @@ The published ones are not part of this repository. `make test-rest` fetches the
 another folder, such as a checkout of etcd-io/raft.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

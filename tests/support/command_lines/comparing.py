@@ -1,7 +1,5 @@
 """Runs a command line with upstream's program or ours, and levels what may differ between their outputs."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The command lines that upstream's etcdutl and ours both run."""
 
-from __future__ import annotations
-
 from typing import Final
 
 M0: Final = "http://127.0.0.1:1"

@@ -1,7 +1,5 @@
 """The command lines about keys, leases and watches that upstream's etcdctl and ours both run."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.support.command_lines.comparing import Line, lines

@@ -1,7 +1,5 @@
 """The command lines about locks and elections that upstream's etcdctl and ours both run."""
 
-from __future__ import annotations
-
 import signal
 from typing import Final
 

@@ -8,8 +8,6 @@ nothing that another row depends on, or what all servers change alike: downgrade
 cancelled where none is on. KV/RangeStream, which 3.5.1 does not know, has the rows of KV/Range.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from etcdkit.client.rpc.request import operation

@@ -8,8 +8,6 @@ the list): nested transactions of users, leases and prev_kv in their transaction
 authentication is off.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple

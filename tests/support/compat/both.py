@@ -3,8 +3,6 @@
 So ids, headers and hashes may be compared as they are. A script gets the running server and returns what it saw.
 """
 
-from __future__ import annotations
-
 import json
 import time
 import urllib.request

@@ -1,7 +1,5 @@
 """What a member says of its data, to compare two programs that had the same data directory one after the other."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field
 from pathlib import Path

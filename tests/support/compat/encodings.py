@@ -4,8 +4,6 @@ They have empty fields, fields that a later one replaces, unknown fields and gro
 never repeats its own request: etcd 3.7 merges the two, and earlier versions take the last one.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.fields import is_repeated

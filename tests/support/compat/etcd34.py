@@ -1,7 +1,5 @@
 """Upstream 3.4, which judges the v2 API."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Clusters of real members and of ours together, and what all members of one cluster must agree on."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ One seed gives one list of requests, whatever the server answers, so the same li
 ours. Ids of leases are always given, never chosen by the server.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Proxies of `etcd`, ours or the real ones, as processes before a cluster."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

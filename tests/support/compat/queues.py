@@ -4,8 +4,6 @@ One client decides everything from what the server has answered so far, one step
 is started as a stream and read when its turn has come. So the same seed gives the same steps on servers that agree.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from typing import Any, Final

@@ -3,8 +3,6 @@
 They build on each other: in order they make users, turn authentication on, and try who may do what.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterator

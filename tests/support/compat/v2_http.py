@@ -3,8 +3,6 @@
 Cluster ids, dates and times to live differ; so does the order of a directory's nodes, unless it was asked for.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

@@ -1,7 +1,5 @@
 """The cluster that a campaign plays with: real processes of ours, and links between them that can be cut."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

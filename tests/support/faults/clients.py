@@ -4,8 +4,6 @@ Every write carries its own number as the value, so that the history of the stor
 which order the writes took effect. A transaction writes whichever way it goes, so that it is in that history, too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import random

@@ -5,8 +5,6 @@
 Each begins with stream 1, so that the same bytes may be sent on the next connection.
 """
 
-from __future__ import annotations
-
 import gzip
 import itertools
 import struct

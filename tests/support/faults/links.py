@@ -6,8 +6,6 @@ Who dials is told by X-Server-From in the first request of a connection. Bytes f
 pass while the direction (a, b) is open; else they wait, as in a network that drops them and a TCP that tries again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator, Iterable

@@ -3,8 +3,6 @@
 `make crash SYNC_MS=30` and `make campaign SYNC_MS=30` set ETCDKIT_SYNC_MS; without it nothing is slowed.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

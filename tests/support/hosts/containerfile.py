@@ -1,7 +1,5 @@
 """Reads the instructions of contrib/Containerfile."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.support.reference import REPOSITORY

@@ -4,8 +4,6 @@
 starts this module as a program, which runs each line with the real etcdctl and with ours, and prints what they say.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Finds Helm, and renders the chart with it."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -8,8 +8,6 @@ Where network namespaces are not allowed, all hosts share this machine's loopbac
 what that host calls 127.0.0.1 or 0.0.0.0 is 127.0.0.5. Output then shows other addresses and ids.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

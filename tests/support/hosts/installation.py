@@ -7,8 +7,6 @@
 What the unit and a dialogue name below FOLDERS lies in a folder of its own for each host.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """A member as a service manager starts it: a program with an environment, no root, no working directory of its own."""
 
-from __future__ import annotations
-
 import configparser
 import select
 import shlex

@@ -4,8 +4,6 @@ $ etcdctl put key value
 OK
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The blocks of all pages, and which of them test_other_pages.py types: those that no other test runs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

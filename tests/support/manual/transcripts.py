@@ -1,7 +1,5 @@
 """Reads the commands of a page's console block, and compares their output with the page's."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -10,8 +10,6 @@ run(scenario())
 No time passes for it by itself: the test calls `raft_loop.tick`, `service.expire` and so on.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import subprocess

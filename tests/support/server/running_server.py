@@ -3,8 +3,6 @@
 Nothing listens: the tests call the services directly.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

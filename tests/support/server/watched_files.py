@@ -1,7 +1,5 @@
 """A member's WAL and snapshot files with hooks: they record each step, can be held up, and fail if a test wants it."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import Any

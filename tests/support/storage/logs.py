@@ -4,8 +4,6 @@
 knows good logs only.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from etcdkit.pb.raft_values import ConfState, Entry, HardState

@@ -1,7 +1,5 @@
 """One state machine on a real backend, without raft: entries go in, results come out."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A store on a real backend in a folder of the test's, and a lessor that notes what it is told."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a member's folder holds, read without the member's help."""
 
-from __future__ import annotations
-
 import re
 from contextlib import closing
 from itertools import chain

@@ -3,8 +3,6 @@
 python echo_server.py [PORT]: prints the port, serves until its standard input ends.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

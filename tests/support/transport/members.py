@@ -1,7 +1,5 @@
 """Two ends of the peer transport over real sockets: a network, its listener, and a receiver that writes down."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

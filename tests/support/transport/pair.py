@@ -1,7 +1,5 @@
 """A client session and a server session joined in memory: bytes go over when `exchange` says so."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

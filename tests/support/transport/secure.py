@@ -1,7 +1,5 @@
 """A TLS server and client of ours on loopback, for tests of either."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

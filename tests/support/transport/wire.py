@@ -1,7 +1,5 @@
 """HTTP/2 by hand: frames as bytes, for saying what no client library would say."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Findings for facts that a test cannot cause in seconds; real clusters: tests/e2e/doctor/test_doctor.py."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.admin.doctor.checks import CHECKS, check_is_complete, check_space

@@ -1,7 +1,5 @@
 """One request, one answer; what goes wrong has Go's words."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

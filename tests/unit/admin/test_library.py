@@ -1,7 +1,5 @@
 """The public functions, with members of both kinds, TLS and authentication. They print nothing and leave no lock."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Reading a member's memory from /metrics."""
 
-from __future__ import annotations
-
 import ssl
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What a mirror writes, with clients that only remember it."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 import pytest

@@ -1,7 +1,5 @@
 """The last lines say whether anything is missing."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdkit.admin.advice import report_of

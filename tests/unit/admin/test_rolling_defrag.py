@@ -1,7 +1,5 @@
 """Which member is next, and when none is."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.admin.rolling_defrag import MemberState, choose_next, list_problems, parse_min_free

@@ -1,7 +1,5 @@
 """Errors that clients see: their texts and codes are an interface (Go clients compare texts)."""
 
-from __future__ import annotations
-
 import pickle
 
 import pytest

@@ -1,7 +1,5 @@
 """Ids as etcd computes them, and request ids that nobody else bears."""
 
-from __future__ import annotations
-
 from etcdkit.base.ids import compute_cluster_id, compute_member_id, format_id
 from etcdkit.base.request_ids import RequestIdGenerator
 

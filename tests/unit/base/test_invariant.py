@@ -1,7 +1,5 @@
 """Our own bugs and broken disks are no client's business, and are never taken for one another."""
 
-from __future__ import annotations
-
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError, StorageError
 

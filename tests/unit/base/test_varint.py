@@ -1,7 +1,5 @@
 """Variable-length integers, against the protobuf library."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.member import DEBIAN_ETCD, WITH_DEFAULTS, Contender

@@ -4,8 +4,6 @@ The child itself interrupts us, while we wait for its program to begin: its star
 many children are left after the interrupt, and how many after `end_all`.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import tempfile

@@ -1,7 +1,5 @@
 """What calls bring."""
 
-from __future__ import annotations
-
 from benchmarks.access import OPEN, Access
 
 

@@ -1,7 +1,5 @@
 """The names, and which rows they mean."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks import catalogue

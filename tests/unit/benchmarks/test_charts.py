@@ -1,7 +1,5 @@
 """Charts: lengths are in proportion to the numbers, from zero on."""
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as ElementTree
 
 import pytest

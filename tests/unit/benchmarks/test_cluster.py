@@ -1,7 +1,5 @@
 """Three processes that are one cluster, and what is found out about them after the load."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

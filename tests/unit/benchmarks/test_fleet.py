@@ -1,7 +1,5 @@
 """The fleet's scenarios in their quick form, and whether its clients notice a lost lease."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks import fleet

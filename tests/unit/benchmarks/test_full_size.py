@@ -1,7 +1,5 @@
 """The Kubernetes store on real members, at a tiny scale."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """What h2load prints, read."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.h2load import parse_output

@@ -1,7 +1,5 @@
 """The large store: which puts belong to which piece of work."""
 
-from __future__ import annotations
-
 import array
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`python -m benchmarks` as a process: it measures, it prints every row, it leaves nothing behind."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The prepared bytes are the requests that they are taken for."""
 
-from __future__ import annotations
-
 from benchmarks import messages
 from etcdkit.pb import rpc_pb2
 

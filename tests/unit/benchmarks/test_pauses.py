@@ -1,7 +1,5 @@
 """The scenario for pauses does all its work on a real member."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Processes that the benchmark starts: none outlives it, however it is interrupted."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The rows with the load of real clusters: they measure, and their tables have a place in the document."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """The table: medians, ratios, marks; and the document around it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

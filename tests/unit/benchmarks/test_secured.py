@@ -1,7 +1,5 @@
 """Members that do not let everybody in, and loads that get in all the same."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

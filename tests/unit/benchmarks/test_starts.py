@@ -1,7 +1,5 @@
 """The rows for the CPU time of a start and of `etcdctl get`."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.member import OUR_FLAGS_VARIABLE, Contender

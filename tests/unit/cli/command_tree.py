@@ -1,7 +1,5 @@
 """Lists the commands of a program."""
 
-from __future__ import annotations
-
 
 def walk(command, path=""):
     """Yield the full names of all commands that do something."""

@@ -1,7 +1,5 @@
 """docs/reference/cli.md names every command, and each is compared with the real one, or a list here tells why not."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

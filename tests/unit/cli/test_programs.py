@@ -1,7 +1,5 @@
 """An installation without the libraries of a server: etcdctl works, the other programs say what to install."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

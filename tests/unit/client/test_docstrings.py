@@ -1,7 +1,5 @@
 """The examples in the docstrings of the client: each method has one, and all of them run as they stand."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import inspect

@@ -1,7 +1,5 @@
 """Errors that people read."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 import socket

@@ -1,7 +1,5 @@
 """Renewals of a lease, with a clock that the test turns."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The names that `etcdkit` offers: all that a program needs for calls, annotations and `except`."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from importlib import import_module

@@ -1,7 +1,5 @@
 """The messages of conditions and operations."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.client.operations import create, delete, exists, get, missing, mod, put, value

@@ -1,7 +1,5 @@
 """What a client connects to: its arguments, or etcdctl's variables."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

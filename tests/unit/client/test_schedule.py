@@ -1,7 +1,5 @@
 """The rules of a schedule on virtual clocks, and its timetables around changes of daylight saving time."""
 
-from __future__ import annotations
-
 import random
 from datetime import UTC, datetime, timedelta, tzinfo
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Namespaces, ranges and conversions."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.client.space import Space

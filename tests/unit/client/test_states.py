@@ -1,7 +1,5 @@
 """Every public object of both clients in every state: it works, or raises an error that says what to do."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

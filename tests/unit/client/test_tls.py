@@ -1,7 +1,5 @@
 """Which certificates a client accepts."""
 
-from __future__ import annotations
-
 import ssl
 import subprocess
 import sys

@@ -4,8 +4,6 @@
 wrong option that begins to pass is an error there, and so is a right one that is refused.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import assert_type

@@ -1,7 +1,5 @@
 """What the client returns."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.client.values import Event, KeyValue

@@ -1,7 +1,5 @@
 """A member in the test's event loop, and gRPC calls to it."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The peer port of a running server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A member in the test's event loop, and requests to each of its ports."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A running server that talks to a peer. The peer is a real HTTP server, whose answers the test sets."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Port 0 in what a member advertises."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

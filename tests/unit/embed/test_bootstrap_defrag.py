@@ -1,7 +1,5 @@
 """Defragmentation at the start: when it frees at least what the flag says, and not otherwise."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Long garbage collections count as pauses."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import itertools

@@ -1,7 +1,5 @@
 """The dashboard on a member's client port."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

@@ -1,7 +1,5 @@
 """One running member on real sockets: ready when it says so, gone when it is stopped, and failing as a whole."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import gc

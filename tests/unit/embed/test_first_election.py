@@ -1,7 +1,5 @@
 """The first election of a cluster: ticks are skipped once others are connected, and only without a leader."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """The table of what a member serves: etcd's own paths, streams where they are streams."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

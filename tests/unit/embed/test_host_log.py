@@ -1,7 +1,5 @@
 """Log records of a member that runs inside another program."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

@@ -1,7 +1,5 @@
 """The ports of a member: bound all or not at all, and open to the peers before the clients."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import resource

@@ -1,7 +1,5 @@
 """What a member reads from its files: most of all the store, if the log is ahead of it by a snapshot of a leader."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager

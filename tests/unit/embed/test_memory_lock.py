@@ -1,7 +1,5 @@
 """Locked memory, as the kernel counts it; and the refusal of a process that may not lock."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A server is built from its files: new ones, those of an earlier run, and what a crash left."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

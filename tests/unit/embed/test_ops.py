@@ -1,7 +1,5 @@
 """What /health and /metrics show of a running server."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

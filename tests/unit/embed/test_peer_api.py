@@ -1,7 +1,5 @@
 """The HTTP endpoints of the peer port, on a running server."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Certificates that a member makes for itself: once, for its hosts, readable by its owner alone."""
 
-from __future__ import annotations
-
 import logging
 from pathlib import Path
 

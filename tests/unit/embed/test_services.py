@@ -1,7 +1,5 @@
 """The services of a member: each port has its own, and a failed or stopped server answers nothing more."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The start-up log."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.go.urls import parse_url

@@ -1,7 +1,5 @@
 """TLS of one member: which listeners have it, and what keeps a member from starting."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from dataclasses import replace

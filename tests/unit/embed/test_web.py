@@ -1,7 +1,5 @@
 """The HTTP/1.1 services are built when the first request for one comes."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """raft's nouns and their bytes: those that Go writes, zero fields and all."""
 
-from __future__ import annotations
-
 import pytest
 from google.protobuf.message import DecodeError
 from hypothesis import given

@@ -1,7 +1,5 @@
 """The table of methods agrees with the .proto files, and with the client's constants."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Servers to stand behind a proxy: each says its name to whom connects, then repeats what it is told."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """A stand-in for the lookup of SRV records."""
 
-from __future__ import annotations
-
 from etcdkit.transport.srv import Dns, LookupFailed, SrvTarget
 
 

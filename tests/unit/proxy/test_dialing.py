@@ -1,7 +1,5 @@
 """Connecting to members, and what is said of failures."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

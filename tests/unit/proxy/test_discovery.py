@@ -1,7 +1,5 @@
 """Client endpoints in DNS: which are found, and which are good enough."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

@@ -4,8 +4,6 @@ A peer's disk and state machine work only when told to. A crash loses everything
 starts again from its storage, its state machine from the last snapshot.
 """
 
-from __future__ import annotations
-
 import pickle
 import random
 from typing import Any

@@ -1,7 +1,5 @@
 """Conf changes in their two encodings."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

@@ -1,7 +1,5 @@
 """Configurations: random changes keep the rules, and different ways to one configuration end alike."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Settings that cannot work are refused."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Texts of raft's values that no scenario shows."""
 
-from __future__ import annotations
-
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Message, Snapshot
 from etcdkit.raft.change_codec import encode_entry

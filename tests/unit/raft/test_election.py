@@ -1,7 +1,5 @@
 """Votes: given once, to logs that are new enough, and counted right."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb import raft_pb2

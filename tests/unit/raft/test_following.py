@@ -1,7 +1,5 @@
 """A follower and the messages of its leader."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

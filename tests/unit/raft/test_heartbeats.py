@@ -1,7 +1,5 @@
 """Heartbeats: the commit index that they tell, and the reads that they carry."""
 
-from __future__ import annotations
-
 from etcdkit.raft.constants import MSG_HEARTBEAT
 from tests.unit.raft.network import Network
 

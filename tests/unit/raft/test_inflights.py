@@ -1,7 +1,5 @@
 """The window of appends on their way."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

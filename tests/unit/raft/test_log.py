@@ -1,7 +1,5 @@
 """The log as one sequence, against a plain list: whatever lies where, the answers are the list's."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Who votes and who learns."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

@@ -1,7 +1,5 @@
 """What the leader knows of one member, and when it may send."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

@@ -1,7 +1,5 @@
 """What may enter the log."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb import raft_pb2

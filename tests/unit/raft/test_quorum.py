@@ -1,7 +1,5 @@
 """Majorities against brute force: the definitions, written as plainly as possible."""
 
-from __future__ import annotations
-
 from itertools import combinations, product
 
 from hypothesis import given

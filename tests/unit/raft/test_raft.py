@@ -1,7 +1,5 @@
 """The outbox and the changes of role."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

@@ -1,7 +1,5 @@
 """The node as the server drives it: single voter, synchronous and asynchronous writes, restarts."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """The queue of reads that wait."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_READ_INDEX
 from etcdkit.raft.read_only import PendingRead, ReadOnly

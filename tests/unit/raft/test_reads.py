@@ -1,7 +1,5 @@
 """Linearizable reads: who confirms them, when, and for whom."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.config import LEASE_BASED
 from etcdkit.raft.constants import MSG_HEARTBEAT, MSG_HEARTBEAT_RESP, MSG_READ_INDEX_RESP

@@ -1,7 +1,5 @@
 """The writes and applies that a node hands out, and the responses that they carry."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Entry, Message, Snapshot
 from etcdkit.raft.constants import (
     LOCAL_APPEND_THREAD,

@@ -1,7 +1,5 @@
 """Configurations in use."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

@@ -1,7 +1,5 @@
 """The leader's half of replication, where chance would hardly lead a test."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.raft.constants import MSG_APP, MSG_APP_RESP, MSG_SNAP
 from etcdkit.raft.progress import PROBE, REPLICATE, SNAPSHOT

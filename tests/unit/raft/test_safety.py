@@ -9,8 +9,6 @@ configurations change, logs are compacted. Checked after every step:
 In the end the network heals, and everybody must come to the same log.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb import raft_pb2

@@ -1,7 +1,5 @@
 """Sizes of entries: exact where it matters, bounded where it is cheap."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

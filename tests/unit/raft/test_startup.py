@@ -1,7 +1,5 @@
 """A node's beginning."""
 
-from __future__ import annotations
-
 import random
 
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Snapshot

@@ -1,7 +1,5 @@
 """A status is a copy: what happens later does not change it."""
 
-from __future__ import annotations
-
 from tests.unit.raft.network import Network
 
 

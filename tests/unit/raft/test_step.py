@@ -1,7 +1,5 @@
 """What the term of a message does, and what is ignored."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb.raft_values import Entry, Message

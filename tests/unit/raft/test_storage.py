@@ -1,7 +1,5 @@
 """The log in memory, against the rules at the top of its file."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

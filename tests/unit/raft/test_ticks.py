@@ -1,7 +1,5 @@
 """What time does."""
 
-from __future__ import annotations
-
 from etcdkit.raft.constants import FOLLOWER, MSG_HEARTBEAT, PRE_CANDIDATE
 from tests.unit.raft.network import Network
 

@@ -1,7 +1,5 @@
 """Progress and votes of everybody in the configuration."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

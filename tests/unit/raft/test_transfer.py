@@ -1,7 +1,5 @@
 """Handing leadership over."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb.raft_values import Entry

@@ -1,7 +1,5 @@
 """The unstable tail: what is written, what is overwritten meanwhile, and what is then believed."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

@@ -1,7 +1,5 @@
 """A listener of the raft loop that records what it is told: for tests of the loop without the rest of the server."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A stand-in for the raft node: tests set what its status is."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """The environment: a server uses its clocks and its network, and no others."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

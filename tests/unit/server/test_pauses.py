@@ -1,7 +1,5 @@
 """Long pieces of work are logged and counted by name; short ones leave no trace."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Periodic tasks run again and again until they are stopped, and a failure is reported."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -1,7 +1,5 @@
 """A whole server: the order of a turn, what a change of the leader or of the members causes, failures, and the stop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The server: what follows from applied entries, from time, and from a failure."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Settings of a server: what 0 and negative numbers mean, as in etcd."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

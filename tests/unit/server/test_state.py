@@ -1,7 +1,5 @@
 """The state machine of a member, as it is built from its files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb.rpc_pb2 import LeaseGrantRequest, PutRequest

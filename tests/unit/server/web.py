@@ -1,7 +1,5 @@
 """A web server in the running loop: answers by path, and what was asked."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable

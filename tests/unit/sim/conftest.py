@@ -1,7 +1,5 @@
 """Ends the simulated clusters of each test."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """A simulated disk with a log."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from sim.faults.planted import NO_FAULTS, Faults
 from sim.world.disk import Disk, fresh_disk

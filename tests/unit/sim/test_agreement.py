@@ -1,7 +1,5 @@
 """Contradictions between members are seen the moment they show."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

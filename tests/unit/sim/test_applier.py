@@ -1,7 +1,5 @@
 """Applied entries are reported to the shared history once a power cut cannot undo them."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Entry
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer

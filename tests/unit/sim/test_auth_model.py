@@ -1,7 +1,5 @@
 """Users and permissions: who may do what, and what is refused."""
 
-from __future__ import annotations
-
 from etcdkit.state.request import proposal as kinds
 from sim.checks.auth_model import ROLE, ROOT, SETUP, USER, AuthModel, Use
 from sim.workloads.requests import ALL_KEYS, READ, WRITE, AuthChange, Login

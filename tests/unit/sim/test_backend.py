@@ -1,7 +1,5 @@
 """The stand-in behaves as the real backend does: the same calls, the same answers, the same state after a crash."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

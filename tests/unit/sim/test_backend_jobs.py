@@ -1,7 +1,5 @@
 """Exports are copies from between two entries; installations replace the content when they may."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Clients write down exactly what they were told, and do not know what they were not told."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from dataclasses import replace

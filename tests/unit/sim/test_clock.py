@@ -1,7 +1,5 @@
 """Virtual time: events in order, and processes that die or stand still."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

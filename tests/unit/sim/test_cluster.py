@@ -1,7 +1,5 @@
 """Members run, crash, join and leave."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

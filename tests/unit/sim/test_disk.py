@@ -1,7 +1,5 @@
 """Disks: what a crash leaves, and what the next life finds."""
 
-from __future__ import annotations
-
 import random
 
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Snapshot

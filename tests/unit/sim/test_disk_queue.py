@@ -1,7 +1,5 @@
 """The disk thread in virtual time: jobs in order, each with its delay, none while the disk hangs."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb.raft_values import Entry

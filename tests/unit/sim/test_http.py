@@ -1,7 +1,5 @@
 """HTTP between members: the real endpoints' interface, a network that can fail."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

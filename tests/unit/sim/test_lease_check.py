@@ -1,7 +1,5 @@
 """What clients may expect of leases: histories that are accepted, and ones that are refused."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from sim.checks.lease_check import NOT_FOUND, check_leases

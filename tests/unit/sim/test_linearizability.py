@@ -1,7 +1,5 @@
 """The checker on histories whose verdict is known, and against a search through all orders on small random ones."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from itertools import permutations

@@ -1,7 +1,5 @@
 """The naive store, against what etcd documents; the real one is measured against a mirror in tests/model."""
 
-from __future__ import annotations
-
 from sim.checks.model import Model
 from sim.workloads.requests import (
     ALL_KEYS,

@@ -1,7 +1,5 @@
 """The nemesis brings each kind of trouble, and ends all of it."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

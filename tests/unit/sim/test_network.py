@@ -1,7 +1,5 @@
 """Messages arrive as copies, late, twice or not at all."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The connections of a member: to whom it sends, and whose messages it takes."""
 
-from __future__ import annotations
-
 import random
 
 from etcdkit.pb.raft_values import Message, Snapshot

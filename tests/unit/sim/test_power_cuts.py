@@ -1,7 +1,5 @@
 """Random writes and power cuts on one disk: the next life finds all that was synced, and perhaps a part of the rest."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """One process of one member: recovery, snapshots, and what it refuses to start from."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Requests become what the service takes; its bytes become tuples that compare."""
 
-from __future__ import annotations
-
 from etcdkit.base.errors import Compacted
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.kv_pb2 import KeyValue

@@ -1,7 +1,5 @@
 """One seed: the same every time, and each way to fail says what is wrong."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

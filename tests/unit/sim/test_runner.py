@@ -1,7 +1,5 @@
 """Seeds over processes give what they give alone."""
 
-from __future__ import annotations
-
 import pytest
 
 from sim.runner import run_seeds

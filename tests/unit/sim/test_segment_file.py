@@ -1,7 +1,5 @@
 """Sectors: what was synced stays, what was not may go, in any order."""
 
-from __future__ import annotations
-
 import random
 
 from etcdkit.storage.wal.names import SegmentName

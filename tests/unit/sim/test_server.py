@@ -1,7 +1,5 @@
 """The observed server: the shipped one, whose doings the shared history checks."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

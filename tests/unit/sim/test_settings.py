@@ -1,7 +1,5 @@
 """Worlds are drawn by the seed, and differ."""
 
-from __future__ import annotations
-
 import random
 
 from sim.settings import TROUBLES, choose_settings

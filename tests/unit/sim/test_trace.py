@@ -1,7 +1,5 @@
 """A trace is lines in fixed columns, and one hash."""
 
-from __future__ import annotations
-
 from sim.trace import Trace
 from sim.world.clock import Schedule
 

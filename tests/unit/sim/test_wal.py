@@ -1,7 +1,5 @@
 """The log of a running member: real bytes, segments that end, processes that die between two steps."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

@@ -1,7 +1,5 @@
 """A watcher's record is measured against the model: each promise has a test that breaks it."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Watch streams of a process: the server's events, to the client of each stream."""
 
-from __future__ import annotations
-
 from etcdkit.pb import rpc_pb2
 from sim.workloads.requests import ALL_KEYS, Put
 from sim.world.cluster import SimulatedCluster

@@ -1,7 +1,5 @@
 """Small worlds for the tests of the simulator's parts."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

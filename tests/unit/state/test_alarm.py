@@ -1,7 +1,5 @@
 """Alarms: a set of (member, type), the same in memory and in the bucket."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

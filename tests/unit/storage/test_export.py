@@ -1,7 +1,5 @@
 """The export to a stream: what a slow reader costs, with and without room on the disk."""
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import os

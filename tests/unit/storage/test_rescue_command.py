@@ -1,7 +1,5 @@
 """The command can be pasted into a shell."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.storage.rescue_command import rescue_command, rescue_hint

@@ -1,7 +1,5 @@
 """Fixtures with settings of their own. `etcd` and `async_etcd` are used in examples/testing, too."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """The plugin as such; its fixtures are used all over this folder, and in examples/testing."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

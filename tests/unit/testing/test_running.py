@@ -1,7 +1,5 @@
 """An etcd that somebody else has started."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit import Client

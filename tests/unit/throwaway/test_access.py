@@ -1,7 +1,5 @@
 """What tests do with any etcd: let leases expire, and delete everything."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Certificates for members with TLS: a connection to such a member is in test_server.py."""
 
-from __future__ import annotations
-
 import ssl
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A cluster for tests: members fail in every way, and the others go on. On the real etcd: examples/testing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

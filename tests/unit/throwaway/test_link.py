@@ -1,7 +1,5 @@
 """The link between a client and its server; what it does to bytes is in test_links.py."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.errors import EtcdError

@@ -1,7 +1,5 @@
 """Links between members: what is sent through a cut link arrives when it is whole again."""
 
-from __future__ import annotations
-
 import gc
 import os
 import socket

@@ -1,7 +1,5 @@
 """A member that cannot start says why, and is not taken for another one."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

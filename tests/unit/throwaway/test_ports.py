@@ -1,7 +1,5 @@
 """Free ports."""
 
-from __future__ import annotations
-
 import os
 import socket
 

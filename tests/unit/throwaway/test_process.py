@@ -1,7 +1,5 @@
 """Processes that tests start: they can be paused and killed, and none survives the tests."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The command lines of members."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Starts, stops and fresh starts of an etcd that belongs to the tests."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from collections.abc import Iterator

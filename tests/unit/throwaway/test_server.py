@@ -1,7 +1,5 @@
 """One member for tests."""
 
-from __future__ import annotations
-
 import ssl
 import subprocess
 import urllib.request

@@ -1,7 +1,5 @@
 """The clients that tests get; those with TLS and a password are in test_server.py."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

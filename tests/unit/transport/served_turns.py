@@ -1,7 +1,5 @@
 """A server whose turns and clock the test controls."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from time import monotonic
 from typing import Any

@@ -1,7 +1,5 @@
 """Waiting connections are accepted in batches, and none is lost while file descriptors lack."""
 
-from __future__ import annotations
-
 import asyncio
 import resource
 import socket

@@ -1,7 +1,5 @@
 """What the header fields of a request may say: Go's rules, which are others over TLS (`bridged`) than without."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

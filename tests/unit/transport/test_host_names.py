@@ -1,7 +1,5 @@
 """Connections by name, while the name server is slow."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

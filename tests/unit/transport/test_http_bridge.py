@@ -1,7 +1,5 @@
 """HTTP/2 requests that are no gRPC, over TLS by curl: what an ASGI application gets, and what its answers become."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from pathlib import Path

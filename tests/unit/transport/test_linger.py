@@ -1,7 +1,5 @@
 """After an answer the server looks for the next request for a moment, as long as that pays."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from typing import Any

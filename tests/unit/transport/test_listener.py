@@ -1,7 +1,5 @@
 """Addresses that cannot be had, in the words of Go's net package. Those of sockets' files stand in test_server.py."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which connections are taken. Who serves them is tried in `test_server`."""
 
-from __future__ import annotations
-
 import asyncio
 import resource
 import sys

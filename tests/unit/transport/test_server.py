@@ -1,7 +1,5 @@
 """The gRPC server, its two clients, HTTP/1.1 beside it and the mux before them, over real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import gzip
 import subprocess

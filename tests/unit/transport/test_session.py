@@ -1,7 +1,5 @@
 """The server session against both clients, in memory: calls, streams, windows, accounts, ends."""
 
-from __future__ import annotations
-
 import gc
 import weakref
 from time import monotonic

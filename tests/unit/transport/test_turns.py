@@ -1,7 +1,5 @@
 """No connection decides by what it sends how long others wait: turns, offences, unread answers."""
 
-from __future__ import annotations
-
 import gc
 import socket
 import sys

@@ -13,8 +13,6 @@ Rules
     incremental archives without readings, whose archiver has saved no full one after a change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import groupby

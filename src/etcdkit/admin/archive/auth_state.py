@@ -5,8 +5,6 @@ or enables authentication, so these two numbers name the state. An incremental a
 archiver has read, in its bucket `meta`. Those of older versions, and those of etcd 3.4, lack that record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from struct import Struct
 from typing import Final, NamedTuple

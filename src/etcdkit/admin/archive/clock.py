@@ -5,8 +5,6 @@ than a backup takes. Either clock may have been the wrong one, so both archives 
 also in a copy of the folder, and after their time has come.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final

@@ -4,8 +4,6 @@ An archive holds a history, not a table: the newest change of each key up to a r
 is kept in memory; of values it is a digest, so that archives larger than the memory can be compared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from hashlib import blake2b
 from pathlib import Path

@@ -7,8 +7,6 @@ An incremental archive belongs to the archive before it, and with it to the last
 shows a restore's order. Only complete archives have such names: what is being written ends in PART_SUFFIX.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

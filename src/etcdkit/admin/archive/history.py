@@ -10,8 +10,6 @@ A cluster that was restored from an older backup goes back to earlier revisions 
 archives are split into histories, in which revisions only grow (lineage.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ each key has a digest of its value, its revisions and its lease, and the fingerp
 incremental archive notes the fingerprints at its beginning and at its end, in its bucket `meta`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from hashlib import blake2b
 from typing import Final, NamedTuple

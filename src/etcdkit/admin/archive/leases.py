@@ -12,8 +12,6 @@ Leases without keys are those of the last archive up to the revision, unless the
 An incremental archive has two records for this in its bucket `meta`. Older ones have only the bucket `lease`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from math import inf

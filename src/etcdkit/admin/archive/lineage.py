@@ -9,8 +9,6 @@ The line of a new archive is written before the archive has its name, and gets i
 with a newline shows that a file was lost.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress

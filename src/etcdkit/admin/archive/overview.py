@@ -1,7 +1,5 @@
 """The histories of a folder as text: for `snapshot ls FOLDER`, and for a restore that must ask which one is meant."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from etcdkit.admin.archive.folder import is_pending

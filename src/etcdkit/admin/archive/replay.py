@@ -4,8 +4,6 @@ All have their changes in the form and order of a member's bucket `key`, so the 
 the revision. The leases are worked out (leases.py). Users, roles and everything else are those of the full archive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final

@@ -4,8 +4,6 @@ Revisions of etcd carry no time. An incremental archive has records of the archi
 tells that its revision was reached at some time before. Between two records, nothing says when a revision was written.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Final

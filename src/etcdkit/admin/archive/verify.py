@@ -9,8 +9,6 @@ A running member notices such damage late or never, so a copy with the right has
 database. An error ends the check; `ArchiveSummary.notes` has what etcd tolerates.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

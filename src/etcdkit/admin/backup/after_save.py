@@ -5,8 +5,6 @@ program runs while the archiver goes on. The newest archive is first, and a roun
 destination is down, it is asked once for each new archive.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 

@@ -7,8 +7,6 @@ The alarms come from a member's status, which is current after a linearizable re
 the Raft log, and that ends a member whose disk is full.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

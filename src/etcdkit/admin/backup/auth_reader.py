@@ -1,7 +1,5 @@
 """Asks the cluster that is followed for its state of access control (archive/auth_state.py)."""
 
-from __future__ import annotations
-
 import time
 from typing import Final
 

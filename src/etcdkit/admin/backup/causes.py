@@ -1,7 +1,5 @@
 """Says why a member gives no backup: gRPC's own text for nearly every cause is "context deadline exceeded"."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

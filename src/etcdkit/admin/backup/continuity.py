@@ -4,8 +4,6 @@ It does if it has exactly the archived keys at the last archived revision. Less 
 restored or emptied uses the same revisions for other changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 

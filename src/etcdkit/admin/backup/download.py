@@ -3,8 +3,6 @@
 Upstream: client/v3/snapshot, client/v3/maintenance.go.
 """
 
-from __future__ import annotations
-
 import os
 import time
 

@@ -5,8 +5,6 @@ client has one endpoint, so calls share the watch's connection: if the watch is 
 answered is the one that is watched.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

@@ -9,8 +9,6 @@ Rules
     before `reopen`.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import time

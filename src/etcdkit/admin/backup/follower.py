@@ -13,8 +13,6 @@ Rules
     asked again after it has lost a key: that may have been its end, and its id may have been granted again.
 """
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable, Iterator

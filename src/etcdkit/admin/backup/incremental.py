@@ -16,8 +16,6 @@ Rules
   * Only full archives have users and roles. So a change of access control makes one due, with the same limit.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait

@@ -4,8 +4,6 @@ The file is replaced as a whole after each attempt. After a failure the figures 
 alert on its age finds every kind of failure, also a process that has ended or hangs.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

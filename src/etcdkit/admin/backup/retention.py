@@ -19,8 +19,6 @@ cluster without v2 keys. So the last full archive that has the keys always stays
 Only the files decide that, because the process that saved them may have ended.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from math import inf

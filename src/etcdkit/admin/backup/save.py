@@ -5,8 +5,6 @@ Without --every it makes one archive, for cron or a systemd timer, and raises an
 first endpoint does not answer, the next one is asked.
 """
 
-from __future__ import annotations
-
 import shlex
 import stat
 import time

@@ -5,8 +5,6 @@ download or follow > read back > name > --after-save > remove old ones > write m
 Each attempt starts as a new command would, because certificates, addresses and mounts change while the process runs.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence

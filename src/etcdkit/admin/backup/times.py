@@ -5,8 +5,6 @@ revisions again after a crash of the archiver, but nothing else knows their time
 meanwhile, they are other revisions with the same numbers; the fingerprint shows that.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

@@ -9,8 +9,6 @@ Upstream, and etcdkit 1.x, must be asked through the v2 API:
     the last events    They name hidden keys, too. If older events are gone, nothing tells whether there are any.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from http import HTTPStatus

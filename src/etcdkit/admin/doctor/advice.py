@@ -1,7 +1,5 @@
 """The advice of `etcdctl doctor` that takes several steps, or that several checks give."""
 
-from __future__ import annotations
-
 import shlex
 from typing import Final
 

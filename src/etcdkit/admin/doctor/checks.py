@@ -1,7 +1,5 @@
 """The checks of `etcdctl doctor`: from the facts of a cluster to findings. No check reads anything itself."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator
 from itertools import permutations

@@ -8,8 +8,6 @@ Rules
   * An advised command that needs a quorum is a comment while there is none.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

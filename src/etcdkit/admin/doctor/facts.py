@@ -1,7 +1,5 @@
 """What `etcdctl doctor` has read from a cluster, as plain values."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

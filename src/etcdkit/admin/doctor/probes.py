@@ -1,7 +1,5 @@
 """What a member's ports show without a login: metrics, clock, certificate, flags, and whether they serve keys."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

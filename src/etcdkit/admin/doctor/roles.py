@@ -4,8 +4,6 @@ A role only changes from learner to voter. So a member that lists a learner is e
 it disagrees. Their applied indexes tell which.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import permutations

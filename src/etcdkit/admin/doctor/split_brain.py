@@ -8,8 +8,6 @@ In one cluster each index is higher than all before it. Separate logs cannot kee
 their clients happen to write in step with it. The commit is a request for the alarms, which changes nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import suppress

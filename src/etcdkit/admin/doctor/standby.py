@@ -3,8 +3,6 @@
 A learner goes on naming a leader that it has not heard from for days. So only its applied index shows that it follows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

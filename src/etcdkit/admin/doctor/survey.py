@@ -6,8 +6,6 @@
 What cannot be read is noted with the checks that need it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable
 from functools import partial

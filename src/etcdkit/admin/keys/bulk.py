@@ -1,7 +1,5 @@
 """The connections of an operation on many keys: responses have a bounded size, and rate limits only slow it down."""
 
-from __future__ import annotations
-
 import io
 import os
 from collections.abc import Callable

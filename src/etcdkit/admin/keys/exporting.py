@@ -1,7 +1,5 @@
 """`etcdctl export` as a function."""
 
-from __future__ import annotations
-
 import errno
 import io
 import os

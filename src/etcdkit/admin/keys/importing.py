@@ -11,8 +11,6 @@ Rules
   * A write that has timed out may still arrive, so it is not retried. Batches grow only while they are quick.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, nullcontext

@@ -3,8 +3,6 @@
 A pipe can be read only once, a file may change after its check, and either may be larger than the memory.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Users, roles, and what a user may do with a key."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """Changes users and roles. Each operation is one request of the Auth service, which only root may send."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdkit.api.dashboard.calls import ClusterCalls

@@ -7,8 +7,6 @@
 token in a header, and has it only in the memory of its tab.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncGenerator, Mapping
 from typing import Any, Final, NamedTuple

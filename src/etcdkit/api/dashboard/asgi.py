@@ -8,8 +8,6 @@ Who may use it
 It stands before the port's ordinary middleware: the CORS headers that etcd gives to every answer are not for this page.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from typing import Any, Final

@@ -7,8 +7,6 @@ The JSON gateway would not do: it allows all origins by default, and cannot reac
 modules, without a build step. It leaves formats, such as exports and Kubernetes objects, to the Python code.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 from typing import Final, Protocol
 

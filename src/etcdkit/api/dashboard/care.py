@@ -1,7 +1,5 @@
 """Work on the cluster: compaction, defragmentation, leader, alarms, members. The page says first what each means."""
 
-from __future__ import annotations
-
 import shlex
 from typing import Any, Final
 

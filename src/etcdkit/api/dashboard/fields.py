@@ -5,8 +5,6 @@ fields.data("key")      b"/a"
 fields.number("limit")  10
 """
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode, b64encode
 from collections.abc import Mapping, Sequence

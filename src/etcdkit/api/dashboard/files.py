@@ -1,7 +1,5 @@
 """The files of the page, as they are in the folder `static`: HTML, CSS and ES modules, without a build step."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from typing import Final

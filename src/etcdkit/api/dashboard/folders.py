@@ -1,7 +1,5 @@
 """Folders of keys: what is right below a prefix, and keys that contain a text. Nothing else is read."""
 
-from __future__ import annotations
-
 import time
 from typing import Any, Final
 

@@ -10,8 +10,6 @@ A member expects the header with the value 1. `etcdctl dashboard` lends its user
 is a secret that only the printed URL contains; without it, another program on the machine gets 403.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """An import in three steps, each in parts: read the file, let the cluster check its keys, and write them."""
 
-from __future__ import annotations
-
 import io
 from dataclasses import asdict
 from typing import Any, Final

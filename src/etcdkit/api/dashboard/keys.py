@@ -1,7 +1,5 @@
 """One key: its value and its history; saving only if it has not changed meanwhile; deleting."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 from typing import Any, Final

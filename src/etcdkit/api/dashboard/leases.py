@@ -10,8 +10,6 @@ another client looks the same, so the answer lists these names apart.
 etcd lists all leases or none. So a user who is not root gets the leases of the keys that the roles cover.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import re

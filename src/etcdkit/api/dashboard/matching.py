@@ -1,7 +1,5 @@
 """Finds typed text in keys, in any case and in any script. Bytes that are no UTF-8 match only themselves."""
 
-from __future__ import annotations
-
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end
 
 

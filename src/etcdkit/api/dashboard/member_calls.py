@@ -11,8 +11,6 @@ Charts and releases always come from the client ports. The member connects there
 --cert-file.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from copy import copy

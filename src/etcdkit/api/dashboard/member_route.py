@@ -1,7 +1,5 @@
 """Sends a call to one member, at the first of its addresses where that member itself answers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple, Protocol
 

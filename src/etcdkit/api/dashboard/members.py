@@ -1,7 +1,5 @@
 """The state of all members, in one answer: browsers reach only the member that serves the page."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Any, Final, NamedTuple

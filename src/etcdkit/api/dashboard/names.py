@@ -3,8 +3,6 @@
 etcd refuses a whole range if one part of it is not permitted. The ranges that the user's roles name are read instead.
 """
 
-from __future__ import annotations
-
 from etcdkit.api.dashboard.access import list_readable_ranges
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.base.errors import PERMISSION_DENIED, EtcdError

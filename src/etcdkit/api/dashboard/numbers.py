@@ -3,8 +3,6 @@
 Counters and histograms grow for ever; the page computes rates and percentiles from the difference of two answers.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

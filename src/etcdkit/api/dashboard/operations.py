@@ -3,8 +3,6 @@
 `docs/reference/formats.md` lists them for programs. `CHANGES` are refused where the page is read-only.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 `client.aio.job_admin` does the work. `queue` is a queue's whole name, with its namespace; `job` is a job's name.
 """
 
-from __future__ import annotations
-
 import time
 from datetime import datetime
 from functools import partial

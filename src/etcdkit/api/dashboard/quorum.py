@@ -6,8 +6,6 @@
 3 voters, 1 answers      No quorum: ...
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 

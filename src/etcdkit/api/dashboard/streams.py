@@ -1,7 +1,5 @@
 """Answers that come piece by piece: changes as they happen, the keys of an export, a snapshot."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncGenerator
 from contextlib import aclosing

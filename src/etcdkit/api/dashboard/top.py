@@ -1,7 +1,5 @@
 """Who causes the load: the busiest clients and prefixes of the last minute. Each member answers for itself."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """What fills the store: keys and bytes by prefix, as far as the user may read them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import AsyncGenerator
 from functools import partial

@@ -1,7 +1,5 @@
 """Values as the page gets them: as base64, and an object of Kubernetes also as text."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from time import monotonic, thread_time
 from typing import Final

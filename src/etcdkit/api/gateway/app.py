@@ -18,8 +18,6 @@ Rules
   * Any exception of a handler other than EtcdError is a bug: status 500, and the loop's exception handler gets it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial

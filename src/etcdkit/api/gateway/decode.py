@@ -7,8 +7,6 @@ null counts as missing, and unknown fields are ignored. Errors are found in the 
 The protobuf library is not used, because it allows less nesting than etcd. Lists are converted in slices.
 """
 
-from __future__ import annotations
-
 import binascii
 import re
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ values are left out. The protobuf library is not used: it allows less nesting th
 need not become objects first. The text comes in chunks, so a large response is never in memory as JSON.
 """
 
-from __future__ import annotations
-
 from binascii import b2a_base64
 from io import BytesIO
 from typing import Final

@@ -6,8 +6,6 @@
 Like grpc-websocket-proxy, which etcd puts in front of its gateway.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Final, Protocol
 

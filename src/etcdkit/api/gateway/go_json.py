@@ -7,8 +7,6 @@ Limits: Python's parser allows a thousand levels of nesting (Go: ten thousand). 
 the text is not scanned again, and the message is a general one.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Writes the lines of streamed responses, in slices."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from functools import partial
 from typing import Final

@@ -11,8 +11,6 @@ itself. So a line is one chunk, is encoded whole, and is then written in parts o
 frame, and the client's pings and requests wait for its end.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Hashable, Iterator
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Starlette routes of the gateway, for the client port's application."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -5,8 +5,6 @@ Grpc-Metadata-<Name>: <value>  <name>
 Grpc-Timeout: 5S               the deadline
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final

@@ -1,7 +1,5 @@
 """The paths of the JSON gateway and their RPCs, as in etcd's rpc.proto. All are POST."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Request reader: takes JSON values one after the other from a body, as they arrive, and converts them."""
 
-from __future__ import annotations
-
 import asyncio
 import codecs
 from collections.abc import Callable

@@ -5,8 +5,6 @@ reversed here. Names of users and roles are `bytes` there, because they may cont
 transactions are `bytes` there, because the protobuf library allows less nesting than etcd, but messages in JSON.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from google.protobuf.descriptor import Descriptor, FieldDescriptor

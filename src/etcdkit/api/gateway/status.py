@@ -1,7 +1,5 @@
 """Errors as grpc-gateway sends them, v1 or v2: the gRPC status becomes an HTTP status and a JSON body."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 from typing import Final
 

@@ -5,8 +5,6 @@
 `build_metrics_app` is the application of `--listen-metrics-urls`: metrics and health, nothing else.
 """
 
-from __future__ import annotations
-
 import gzip
 import logging
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,7 +1,5 @@
 """Reads request bodies, up to a limit."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from starlette.requests import ClientDisconnect, Request

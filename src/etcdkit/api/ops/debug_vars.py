@@ -4,8 +4,6 @@ The keys that tools read are present (cmdline, file_descriptor_limit, raft.statu
 memory; the values of the Python process are in `process`.
 """
 
-from __future__ import annotations
-
 import json
 import resource
 import sys

@@ -7,8 +7,6 @@ The checks run in this order: alarms (unless `exclude`d by name), leader, read. 
 only: the leader does not matter, and the read needs no quorum.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 

@@ -1,7 +1,5 @@
 """Host names and addresses of HTTP requests, and which of them no attacker can control."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from ipaddress import ip_address
 from typing import Final

@@ -6,8 +6,6 @@ The gateway ignores the common name of a client's certificate (CVE-2018-16886): 
 that has one gets 400 there, instead of being treated as a client without a user.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Awaitable, Callable
 from functools import partial

@@ -5,8 +5,6 @@
 Upstream: etcdserver/api/etcdhttp/peer.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from datetime import UTC, datetime
 

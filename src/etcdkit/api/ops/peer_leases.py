@@ -11,8 +11,6 @@ the leader, and the other member continues to look for the leader.
 Upstream: lease/leasehttp.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, Protocol

@@ -9,8 +9,6 @@
 Upstream: etcdserver/api/etcdhttp/peer.go, etcdserver/corrupt.go.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from collections.abc import Awaitable, Callable, Sequence

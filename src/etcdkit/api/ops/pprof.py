@@ -8,8 +8,6 @@
 Go's other profiles (allocs, block, mutex, threadcreate, trace) have no equivalent here and are unknown.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import sys

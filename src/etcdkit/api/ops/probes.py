@@ -9,8 +9,6 @@ A member is alive if it can read its own data. It is ready if it also serves cli
 learner, and there is no CORRUPT alarm.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from typing import Final

@@ -7,8 +7,6 @@
 The few messages are only written, so they are encoded by hand; field numbers are those of profile.proto.
 """
 
-from __future__ import annotations
-
 import gzip
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The query of a health check. A prober sends the same one each time, so it is parsed once."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Responses in the form of Go's net/http; scripts for etcd compare them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 

@@ -7,8 +7,6 @@ Compiled functions (Cython, mypyc) have no frames of their own; their time count
 about one per cent of a core while it runs, and nothing otherwise.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 import time

@@ -1,7 +1,5 @@
 """The interface of a member for the operations endpoints."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple, Protocol
 

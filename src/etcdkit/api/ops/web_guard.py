@@ -11,8 +11,6 @@ PUT or DELETE without an Origin: a browser sends one with those methods, so no p
 Upstream lets all pages send requests, and only decides which of them may read the responses.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import re

@@ -5,8 +5,6 @@ No request waits for the collector. The SDK's queue is bounded, and drops its ol
 Upstream: embed/config_tracing.go.
 """
 
-from __future__ import annotations
-
 import gc
 import logging
 import threading

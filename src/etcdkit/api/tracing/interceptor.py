@@ -10,8 +10,6 @@ At the JSON gateway, the header is `Grpc-Metadata-traceparent`. Only the flags s
 variables set compression (OTEL_EXPORTER_OTLP_COMPRESSION) and batching (OTEL_BSP_*).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Any, Final

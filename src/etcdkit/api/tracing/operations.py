@@ -3,8 +3,6 @@
 Upstream: etcdserver/v3_server.go and api/v3rpc/watch.go of 3.7.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """A sampled call: it has a span, and usually a second one below it for its operation. Its answer ends both."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from time import monotonic

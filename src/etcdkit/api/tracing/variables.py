@@ -3,8 +3,6 @@
 An empty variable counts as unset. An invalid one is ignored, with a warning.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from typing import Final

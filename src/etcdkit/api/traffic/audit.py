@@ -4,8 +4,6 @@ A line is made when the result is known. Its parts are chosen one by one (see `p
 of an error is copied as a whole, so no value, password or token can get in. Every text passes `quote_text`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

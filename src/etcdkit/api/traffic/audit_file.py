@@ -10,8 +10,6 @@ The file gets mode 0600, and a member that cannot open it does not start. After 
 and group of the old one. Pipes and /dev/stdout are not rotated. Lines are written within 50 ms, without a sync.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import queue

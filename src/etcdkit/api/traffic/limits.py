@@ -10,8 +10,6 @@ A refusal is held back for a moment. A client that asks again at once would othe
 without a limit.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import re

@@ -7,8 +7,6 @@ The first requests of each second are all counted. Of the later ones fewer and f
 counts for those that are skipped. Large requests, answers and batches of events are all counted: they are too rare.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Callable

@@ -8,8 +8,6 @@ Without limits and an audit log, a request costs one countdown, and only the few
 this happens before a proposal or after its result: what an entry does never depends on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdkit.api.traffic.audit import AuditLog

@@ -1,7 +1,5 @@
 """A visit: one request of a client, from its arrival to its answer, in the terms that all APIs share."""
 
-from __future__ import annotations
-
 from typing import Final
 
 # How a request has ended.

@@ -14,8 +14,6 @@ even with the right password, and its client must send it again.
 Upstream: etcdserver/api/v2http/client_auth.go.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from typing import Final

@@ -8,8 +8,6 @@ task.
 Upstream: etcdserver/api/v2http/client.go (handleV2).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress

@@ -9,8 +9,6 @@ PUT creates a user or role, or changes one by `grant` and `revoke`. While authen
 Upstream: etcdserver/api/v2http/client_auth.go (authHandler).
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable
 from functools import partial

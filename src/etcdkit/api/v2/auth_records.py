@@ -5,8 +5,6 @@ A list may be None, which is Go's null. Changing null into an empty list is a ch
 Upstream: etcdserver/api/v2auth/auth.go.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any, Final
 

@@ -10,8 +10,6 @@ The directories are created before the first write, and are never removed.
 Upstream: etcdserver/api/v2auth.
 """
 
-from __future__ import annotations
-
 import logging
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The response to a v2 request as a value, shared by both HTTP paths of this API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdkit.api.ops.responses import METHOD_NOT_ALLOWED_TEXT

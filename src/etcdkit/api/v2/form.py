@@ -6,8 +6,6 @@ PUT and PATCH have a form, and only if the body is `application/x-www-form-urlen
 Upstream: Go's net/http (Request.ParseForm), net/url (ParseQuery), mime (ParseMediaType).
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

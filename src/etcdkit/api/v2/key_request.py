@@ -3,8 +3,6 @@
 Upstream: etcdserver/api/v2http/client.go (parseKeyRequest).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Final

@@ -12,8 +12,6 @@ This module has no sockets and no tasks: `app` sends the outcome to the client.
 Upstream: etcdserver/api/v2http/client.go (keysHandler).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

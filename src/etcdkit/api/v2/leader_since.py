@@ -1,7 +1,5 @@
 """Keeps the times at which this member started and got its present leader, for /v2/stats/self."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

@@ -8,8 +8,6 @@ here: while v3 authentication is on, membership cannot be changed through this A
 Upstream: etcdserver/api/v2http/client.go (membersHandler, machinesHandler).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from functools import partial

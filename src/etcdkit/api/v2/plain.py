@@ -4,8 +4,6 @@ Some requests are left to the application: with authentication on, with an Origi
 since only a task can wait for a slow client; and all of them while clients have limits or reads are audited.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

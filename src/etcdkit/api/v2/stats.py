@@ -8,8 +8,6 @@ which does not depend on the follower.
 Upstream: etcdserver/api/v2http/client.go (statsHandler), etcdserver/api/v2stats.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import replace

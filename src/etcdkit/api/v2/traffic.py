@@ -4,8 +4,6 @@ A v2 password is checked with each request, which is the expensive part. So limi
 only by its certificate or its address.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Final

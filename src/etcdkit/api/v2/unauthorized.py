@@ -1,7 +1,5 @@
 """The refusal of a v2 request without permission. It is not in `access`: a compiled error would lose its `text`."""
 
-from __future__ import annotations
-
 from etcdkit.api.v2.exchange import UNAUTHORIZED_TEXT
 from etcdkit.base.errors import EtcdError
 

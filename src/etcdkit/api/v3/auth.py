@@ -12,8 +12,6 @@ contains hashes, and of a login only the user's name and the token.
 Upstream: v3rpc/auth.go, EtcdServer.Authenticate.
 """
 
-from __future__ import annotations
-
 import base64
 import logging
 from collections.abc import Callable

@@ -4,8 +4,6 @@ etcd's gateway is a client of its own server, so the server counts its calls. Ca
 the server are not counted, in etcd and here.
 """
 
-from __future__ import annotations
-
 import time
 
 from etcdkit.state.mvcc.answer import Content, size_of

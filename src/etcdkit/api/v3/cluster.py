@@ -3,8 +3,6 @@
 The headers of its responses have no revision, as in etcd. The members in a response are those right after the change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from etcdkit.api.v3.dispatch import Dispatcher, unary

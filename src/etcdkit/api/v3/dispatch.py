@@ -6,8 +6,6 @@ A call's permission is checked again when its task starts, before a task propose
 `server.requests.recheck`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
 from typing import Any, Final

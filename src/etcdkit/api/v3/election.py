@@ -8,8 +8,6 @@
 Source: v3electionpb.Election.
 """
 
-from __future__ import annotations
-
 from contextlib import aclosing
 from typing import Final
 

@@ -4,8 +4,6 @@ The service returns a revision and the response without its `header` field. The 
 front, and the result is exactly the message that Go would encode.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The gRPC health service; like etcd it only knows the service named "". Source: grpc.health.v1.Health."""
 
-from __future__ import annotations
-
 from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.dispatch import refuse, unary

@@ -8,8 +8,6 @@ keeps its bytes if they are canonical already, which saves copying its value.
 Source: etcdserverpb.KV; the checks are those of upstream's api/v3rpc/key.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, Final
 

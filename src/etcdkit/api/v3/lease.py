@@ -3,8 +3,6 @@
 Source: etcdserverpb.Lease.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Protocol
 

@@ -12,8 +12,6 @@ Upstream uses a request id, which has 63 bits. Two of its members count in the s
 15 bits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

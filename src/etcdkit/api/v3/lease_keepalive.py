@@ -15,8 +15,6 @@ the other is not slowed down.
 Source: etcdserverpb.Lease. Upstream: v3rpc/lease.go.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Final, Protocol

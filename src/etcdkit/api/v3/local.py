@@ -17,8 +17,6 @@ Rules
   * A caller that passes messages on to a client keeps them in an `Unread`, which charges them to the memory budget.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Mapping

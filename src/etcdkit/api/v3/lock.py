@@ -1,7 +1,5 @@
 """The Lock service: callers wait in a queue, and the first one holds the lock. Source: v3lockpb.Lock."""
 
-from __future__ import annotations
-
 from etcdkit.api.v3.local import LocalMethods
 from etcdkit.api.v3.queue_calls import QueueCalls, waiting_queue
 from etcdkit.api.v3.waiting_call import unary_that_waits

@@ -1,7 +1,5 @@
 """The Maintenance service: alarms, status, snapshots, hashes and more. Source: etcdserverpb.Maintenance."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import suppress

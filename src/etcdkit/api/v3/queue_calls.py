@@ -4,8 +4,6 @@ Their errors keep their text, but the code becomes Unknown, as with etcd, whose 
 deadline keeps its code. A stop and a withdrawal of access remain Unavailable, so that the client connects again.
 """
 
-from __future__ import annotations
-
 from google.protobuf.message import Message
 
 from etcdkit.api.v3.local import LocalMethods, Origin

@@ -15,8 +15,6 @@ Rules
 Source: etcdserverpb.KV of 3.7, where the JSON gateway has no path for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from typing import Final, Protocol

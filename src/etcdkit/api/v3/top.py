@@ -4,8 +4,6 @@ While authentication is on, a user who is not root sees only their own rows of c
 which they may read everything. Prefixes of v2 are shown only while every client may read them.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.api.traffic.load import CLIENTS, DEPTH_MAX, PREFIX_BYTES_MAX, RowKey, Table, largest

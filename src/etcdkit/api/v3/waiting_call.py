@@ -6,8 +6,6 @@ Handlers of unary methods are not told when the client disconnects. A call that 
 methods are registered as streams, which look the same on the wire.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

@@ -20,8 +20,6 @@ but here they would use up the streams of the connection: jetcd leaves one behin
 Source: etcdserverpb.Watch. Upstream: v3rpc/watch.go.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

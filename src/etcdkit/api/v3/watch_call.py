@@ -5,8 +5,6 @@ full      the client has not read the data of this call: no events are made for 
 paused    its older events wait for room in the memory budget
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, Protocol
 

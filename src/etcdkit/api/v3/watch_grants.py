@@ -35,8 +35,6 @@ for `pytest tests/unit/api/v3 -k`.
       Many replays at once (`few_older_events`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

@@ -1,7 +1,5 @@
 """Reads ASN.1 values in DER (X.690), for certificates and CRLs. Whatever it cannot read raises a ValueError."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 from typing import Final, NamedTuple

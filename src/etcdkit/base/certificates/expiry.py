@@ -1,7 +1,5 @@
 """When X.509 certificates expire."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from math import inf

@@ -8,8 +8,6 @@ As in Go, text around the blocks, empty lines and spaces are ignored, lines have
 is no base64 is skipped. Beyond Go: byte order marks of UTF-8, any line ends, and indented blocks.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import re

@@ -1,7 +1,5 @@
 """The name that a server on a unix socket has in its TLS certificate."""
 
-from __future__ import annotations
-
 
 def certificate_name(path: str) -> str:
     """Return the name that the certificate must have for the socket at `path`: its file name, up to a colon.

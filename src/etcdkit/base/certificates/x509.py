@@ -4,8 +4,6 @@
 The fields decide about access, so what OpenSSL could read differently (BER, a repeated extension) is refused.
 """
 
-from __future__ import annotations
-
 import base64
 from collections import Counter
 from collections.abc import Iterator

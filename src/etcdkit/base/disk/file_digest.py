@@ -1,7 +1,5 @@
 """The SHA-256 that follows the database in a snapshot file. The file's size shows whether it is there."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Helpers for files that must be private, or must survive a crash."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterable

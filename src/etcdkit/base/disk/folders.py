@@ -1,7 +1,5 @@
 """Guards for work that fills a folder: what a failure may delete, and who owns the result."""
 
-from __future__ import annotations
-
 import logging
 import os
 import shutil

@@ -4,8 +4,6 @@
 must not use them: it would take a store behind a closed folder for a lost one.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import os
 import stat

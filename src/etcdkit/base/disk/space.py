@@ -25,8 +25,6 @@ The reserve is `reserve_for`. An exceeded disk quota counts as a full disk. No r
 unknown: under a user quota, or on a file system that reports size 0.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import sys

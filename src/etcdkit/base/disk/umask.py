@@ -1,7 +1,5 @@
 """The umask of the `etcd` process: its files are private, but its Unix sockets follow the umask that it inherited."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Shows keys and names of any bytes as printable text."""
 
-from __future__ import annotations
-
 from etcdkit.base.go.text import join_escapes
 
 

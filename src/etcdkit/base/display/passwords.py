@@ -1,7 +1,5 @@
 """Hides the passwords in settings, wherever these are shown: in the log, below /debug, and by etcdctl --debug."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """The `repr` of public objects. It ends up in logs, so it has no password, token or value, and makes no request."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 

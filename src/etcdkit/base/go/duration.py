@@ -6,8 +6,6 @@ nanoseconds, so that the written value is kept exactly.
 Upstream: Go's time.Duration.String and time.ParseDuration.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.go.text import INT64_MAX, GoError, quote_text

@@ -5,8 +5,6 @@
 --                                           ends the flags, as does the first argument that is not a flag
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Protocol
 

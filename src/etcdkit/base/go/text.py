@@ -5,8 +5,6 @@ Durations are in `duration`, and the syntax of Go's `flag` package is in `go_fla
 A Go string is any bytes. Here it is a str: UTF-8, with surrogate escapes for the other bytes. The locale never decides.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import lru_cache
 from typing import Final

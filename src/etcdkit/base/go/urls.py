@@ -6,8 +6,6 @@ net/url, and keeps the list sorted and without duplicates, because member ids ar
 Upstream: client/pkg/types.NewURLs, embed.checkBindURLs and checkHostURLs.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import re

@@ -11,8 +11,6 @@ Rules
   * A server that forks in C, such as uWSGI, may skip the hooks. So owners are still told apart by their process id.
 """
 
-from __future__ import annotations
-
 import _imp
 import _socket
 import _thread

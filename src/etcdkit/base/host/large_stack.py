@@ -1,7 +1,5 @@
 """Runs a function that recurses deeper than Python allows by default, in a thread with a large stack."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Callable

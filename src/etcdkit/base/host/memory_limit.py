@@ -1,7 +1,5 @@
 """Reads the memory limit of this process from its cgroup, and derives the default memory budget from it."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path, PurePosixPath

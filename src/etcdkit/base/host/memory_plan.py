@@ -27,8 +27,6 @@ Outside the plan
   * The store reserves address space, which costs no memory: at first twice the quota, or less under `ulimit -v`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.host.memory_limit import UNLIMITED_BYTES

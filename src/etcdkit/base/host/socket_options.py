@@ -3,8 +3,6 @@
 They are apart from it because each start of etcdctl needs them, and nothing else of that module.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 from contextlib import suppress

@@ -11,8 +11,6 @@ A call that only tunes or measures something raises no error: an emulator or a f
 Clients import this module for `fsync`, also on Windows, so the import must stay cheap and portable.
 """
 
-from __future__ import annotations
-
 import errno
 import functools
 import os

@@ -1,7 +1,5 @@
 """The longest wait that sockets and locks accept on all systems. Longer ones raise OverflowError, or wrap around."""
 
-from __future__ import annotations
-
 from typing import Final
 
 # 23 days: poll(2) takes milliseconds in 31 bits.

@@ -4,8 +4,6 @@ Late imports and child processes read whichever files are on disk then. An insta
 version module, and the installer's list of checksums. So the same wheel may be installed again, and a checkout edited.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import zlib

@@ -4,8 +4,6 @@ Repeating the first command does not help. The installer finds the package insta
 that it built without a compiler. It records the source in direct_url.json (PEP 610).
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import sys

@@ -4,8 +4,6 @@ A compiled module hides its .py file, so an edit has no effect until it is built
 what was compiled, one line a source, as sha256sum prints it. An installed wheel has no such file and gets no warning.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from importlib.machinery import EXTENSION_SUFFIXES, SOURCE_SUFFIXES, ExtensionFileLoader, FileFinder, SourceFileLoader

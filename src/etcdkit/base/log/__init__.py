@@ -17,8 +17,6 @@ passed in. `named` returns a child that adds `"logger":"raft"`.
 Underscores in field names become `-`, as etcd writes them.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import sys

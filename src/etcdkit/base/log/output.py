@@ -7,8 +7,6 @@ LogPipe is the only part that several threads use. `write` never waits for an ou
   * `close` returns after everything queued was written, or after CLOSE_SECONDS if an output is stuck.
 """
 
-from __future__ import annotations
-
 import atexit
 import json
 import os

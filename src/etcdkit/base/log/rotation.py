@@ -12,8 +12,6 @@ The names, the rules and the settings (`--log-rotation-config-json`) are those o
 runs on the log's thread.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

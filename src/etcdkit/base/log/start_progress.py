@@ -4,8 +4,6 @@ A start blocks the event loop, so a thread writes the lines. The steps only note
 is logged: a member that waits for its peers says so itself.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

@@ -1,7 +1,5 @@
 """Runs the work of a request, and abandons it if its client leaves."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

@@ -20,8 +20,6 @@ Work is sliced because all logic runs on one thread, and heartbeats must be on t
 half-finished writes, and a compaction must wait for readers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import deque

@@ -8,8 +8,6 @@ encoding of one answer could stop a member, one request would stop the cluster f
 Hot paths use `try`, which costs nothing, and call `report_failure`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import ContextDecorator
 

@@ -1,7 +1,5 @@
 """Waits for work whose duration grows with the store: the limit is on the time without progress, not on the total."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final

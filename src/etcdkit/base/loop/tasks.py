@@ -1,7 +1,5 @@
 """Owner of asyncio tasks: keeps a reference to each, cancels them when it closes, and reports their errors."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 from collections.abc import Callable, Coroutine, Generator

@@ -1,7 +1,5 @@
 """Errors that travel as results."""
 
-from __future__ import annotations
-
 
 def without_frames[ErrorT: Exception](error: ErrorT) -> ErrorT:
     """Drop the tracebacks of a caught error.

@@ -1,7 +1,5 @@
 """Prints the progress of `etcdkit.admin`; its steps as the log lines of etcd's tools."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

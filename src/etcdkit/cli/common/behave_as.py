@@ -1,7 +1,5 @@
 """Reads which version's output etcdctl and etcdutl print. Their flags and commands do not depend on it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -15,8 +15,6 @@ Rules
   * Values of flags and arguments of commands are left to the shell, except the names of contexts.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Sequence

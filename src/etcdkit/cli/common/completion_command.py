@@ -1,7 +1,5 @@
 """The command `completion` in the tables of etcdctl and etcdutl."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.tree import Command

@@ -1,7 +1,5 @@
 """Completion scripts: each shell's way to ask `__complete` (see `completion`) at the tab key."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 Upstream: endpointsFromFlagValue, getDiscoveredEndpoints.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import partial
 

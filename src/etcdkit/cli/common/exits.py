@@ -3,8 +3,6 @@
 Scripts test these numbers. Upstream: etcdctl/ctlv3/command/error.go of 3.4, pkg/cobrautl since 3.5.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.admin.errors import AdminError, ClusterRefused, DownloadError, FileError, InvalidDatabase

@@ -1,7 +1,5 @@
 """Lists flags in the layout of Go's pflag: name, type, description, default."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -10,8 +10,6 @@ click is not used: it does not support this syntax (shorthands with values, word
 and importing it takes longer than the rest of a `get`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """What a command that etcdctl starts inherits. As in Go, these are the files and variables that etcdctl itself got."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from typing import Final

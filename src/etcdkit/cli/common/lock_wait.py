@@ -1,7 +1,5 @@
 """Waits for a database that a member may still have open: offline tools start when it is closed."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import time

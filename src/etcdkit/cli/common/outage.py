@@ -8,8 +8,6 @@ After a timeout, etcdctl asks a member whether it has a leader, which takes up t
 `/health` for that, after 3 s and then every 15 s.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from time import monotonic
 from typing import TYPE_CHECKING, Final

@@ -5,8 +5,6 @@ connection to a server, or an event loop's own pipe while it ends, must be an er
 process.
 """
 
-from __future__ import annotations
-
 import errno
 import io
 import os

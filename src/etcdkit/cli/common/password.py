@@ -4,8 +4,6 @@ If standard input is not a terminal, the prompts are printed anyway, and the ans
 answers in.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Tells on standard error how far a long command is: in one line on a terminal, else in a line now and then."""
 
-from __future__ import annotations
-
 import sys
 import time
 from typing import Final

@@ -1,7 +1,5 @@
 """What each command of etcdctl and etcdutl gets: its arguments, its variables, its flags, and its printer."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Mapping

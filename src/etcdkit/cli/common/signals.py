@@ -1,7 +1,5 @@
 """Lets a signal end the program at once and silently, also as process 1 of a container."""
 
-from __future__ import annotations
-
 import os
 import signal
 from typing import Final

@@ -1,7 +1,5 @@
 """Reads the data for `snapshot status` from a file: a hash over its content, revision, number of keys, size."""
 
-from __future__ import annotations
-
 import os
 from importlib.util import find_spec
 from pathlib import Path

@@ -1,7 +1,5 @@
 """TLS settings from etcdctl's flags. Imported only if TLS is used: loading `ssl` takes a large part of a short run."""
 
-from __future__ import annotations
-
 import ssl
 import sys
 from collections.abc import Callable

@@ -8,8 +8,6 @@ Rules
     help. A group that etcd lacks refuses it: no script relies on that success.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from importlib import import_module
 from typing import Final

@@ -1,7 +1,5 @@
 """The flags that `etcdctl usage` and `etcdutl snapshot usage` share."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.flags import INT, STRING, CommandFlag

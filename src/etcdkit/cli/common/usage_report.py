@@ -1,7 +1,5 @@
 """What `etcdctl usage` and `etcdutl snapshot usage` share: the tally of their flags, progress, and the output."""
 
-from __future__ import annotations
-
 import json
 import sys
 from typing import Any

@@ -1,7 +1,5 @@
 """The command `version` of etcdctl and etcdutl."""
 
-from __future__ import annotations
-
 from etcdkit.cli.common.session import CommandSession
 
 

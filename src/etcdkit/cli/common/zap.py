@@ -3,8 +3,6 @@
 `caller` is the source position of the same message in etcd's tools, because scripts and tests compare whole lines.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Mapping

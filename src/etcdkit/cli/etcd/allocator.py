@@ -6,8 +6,6 @@ of the time of a range of 1,000 keys.
 The settings apply to the whole process, so the command makes them, not the library, which other programs may embed.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 from typing import Final

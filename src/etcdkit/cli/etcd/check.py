@@ -1,7 +1,5 @@
 """`etcd --check`: prints what a start would do, or logs why it would be refused. Exit status 0 or 1."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.base.invariant import StorageError

@@ -11,8 +11,6 @@ member on h2 collects often.
 The settings apply to the whole process, so the command makes them, not the library, which other programs may embed.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager

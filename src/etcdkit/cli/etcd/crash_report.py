@@ -8,8 +8,6 @@ library, on the thread that crashed. It writes a prepared text and its stack, an
 also leaves a file, so that the next start reads the store in a child process first, and does not crash again.
 """
 
-from __future__ import annotations
-
 import ctypes
 import faulthandler
 import os

@@ -5,8 +5,6 @@ Rules
   * Leaders are read from the members' logs. Requests would show in the dashboard, and fail once a password is set.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

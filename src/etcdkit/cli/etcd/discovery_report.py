@@ -3,8 +3,6 @@
 Upstream: etcdmain.startEtcdOrProxyV2.
 """
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.display.passwords import hide_url_password

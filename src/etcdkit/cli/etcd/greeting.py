@@ -1,7 +1,5 @@
 """The three plain lines with which a member ends its start, if standard error is a terminal. No log contains them."""
 
-from __future__ import annotations
-
 import logging
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Converts the flags of `etcd grpc-proxy start` to its settings, with etcd's error texts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

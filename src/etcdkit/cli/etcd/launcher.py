@@ -21,8 +21,6 @@ A forked member is still a process that a test can kill or pause. Unlike in prod
 the graceful shutdown, and the check for an existing cluster.
 """
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import importlib

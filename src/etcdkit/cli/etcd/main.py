@@ -5,8 +5,6 @@ the parent sees a process killed by that signal, as with etcd. Process 1 (in a c
 the kernel does not kill it this way. A signal during the start cancels the start.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -1,7 +1,5 @@
 """Raises the process's limit of open files, as Go's runtime does: each connection needs one."""
 
-from __future__ import annotations
-
 import contextlib
 import resource
 

@@ -9,8 +9,6 @@
 Upstream: Go's runtime, sigtab_linux_generic.go.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import os
 import signal

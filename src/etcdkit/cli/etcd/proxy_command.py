@@ -4,8 +4,6 @@ exit 0    help
 exit 1    everything else: a proxy ends only if it cannot serve, or by a signal
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 from collections.abc import Coroutine, Sequence

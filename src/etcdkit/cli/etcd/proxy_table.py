@@ -4,8 +4,6 @@ Upstream: server/etcdmain/gateway.go, grpc_proxy.go.
 """
 
 # ruff: noqa: E501
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, STRINGS, UINT, UINT32, CommandFlag

@@ -7,8 +7,6 @@
 Messages, their order and the exit codes are etcd's. Upstream: etcdmain.startEtcdOrProxyV2.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import errno
 import logging

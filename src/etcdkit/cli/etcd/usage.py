@@ -1,7 +1,5 @@
 """The text of `etcd --help`, generated from the table of flags."""
 
-from __future__ import annotations
-
 import os
 import sys
 from typing import Final

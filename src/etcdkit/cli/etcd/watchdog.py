@@ -9,8 +9,6 @@ A thread would need the interpreter lock for each of its checks; an alarm that d
 belong to the whole process, so only the command has a watchdog, and an embedded member has none.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """What `ls`, `history`, `export` and `import` share: their client, their progress bar, and output in parts."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

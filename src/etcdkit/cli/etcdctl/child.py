@@ -3,8 +3,6 @@
 Its standard input is empty; its output and errors go where those of etcdctl go.
 """
 
-from __future__ import annotations
-
 import shutil
 import signal
 import subprocess

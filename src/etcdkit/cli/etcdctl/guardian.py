@@ -11,8 +11,6 @@ Rules
   * If both processes are killed at once, the kernel kills the command, but not its children.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -3,8 +3,6 @@
 Columns are aligned by tab stops of eight; each column is as wide as its longest entry.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

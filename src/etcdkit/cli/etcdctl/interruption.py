@@ -4,8 +4,6 @@ The first signal stops the block of code that waits. Later signals do nothing: t
 has a time limit instead, because it never ends without a quorum.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sys

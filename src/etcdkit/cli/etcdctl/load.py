@@ -1,7 +1,5 @@
 """Load: many clients that write keys with random names, each one after the other."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections import Counter

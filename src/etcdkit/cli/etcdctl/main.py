@@ -8,8 +8,6 @@ It must start fast: this module imports only what every command needs. The comma
 It needs only the client's libraries; commands that work on files of a server name what is missing for them.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys

@@ -1,7 +1,5 @@
 """Measurement of a load, with a progress bar on standard output."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Callable, Coroutine

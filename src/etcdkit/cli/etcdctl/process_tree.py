@@ -5,8 +5,6 @@ password at the terminal. So its processes are found by their parents. On Linux,
 has ended; elsewhere, and on a Python without ctypes, they are out of reach.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -8,8 +8,6 @@ without one there are only the figures.
 Upstream: gopkg.in/cheggaaa/pb.v1.
 """
 
-from __future__ import annotations
-
 import os
 from math import ceil
 from typing import Final

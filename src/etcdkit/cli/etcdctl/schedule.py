@@ -1,7 +1,5 @@
 """Schedules of a load: say when its next request starts. They know neither clock nor client."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 

@@ -11,8 +11,6 @@ A child program inherits --context as that variable. Its user has not exported i
 servers does not use it: they would get the context's password.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final

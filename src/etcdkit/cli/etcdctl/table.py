@@ -3,8 +3,6 @@
 Names, shorthands, defaults and argument notations are those of etcdctl; the descriptions are our own.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.completion_command import completion_command

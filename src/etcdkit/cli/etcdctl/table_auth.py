@@ -1,7 +1,5 @@
 """The table of the commands for authentication: see `table`."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag

@@ -1,7 +1,5 @@
 """The table of the commands that copy, measure or examine whole clusters: see `table`."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.flags import BOOL, INT, STRING, STRINGS, UINT, CommandFlag

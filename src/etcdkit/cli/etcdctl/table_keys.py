@@ -1,7 +1,5 @@
 """The commands for folders, histories, exports and imports, which upstream lacks."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.flags import BOOL, INT, STRING, CommandFlag

@@ -1,7 +1,5 @@
 """The part of etcdctl's table for the databases of members: defrag and snapshot."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, CommandFlag

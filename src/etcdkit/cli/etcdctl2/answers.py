@@ -1,7 +1,5 @@
 """Reads servers' JSON responses; invalid JSON gets the error texts of Go's encoding/json."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

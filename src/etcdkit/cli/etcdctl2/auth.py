@@ -3,8 +3,6 @@
 Upstream: client/auth_user.go, client/auth_role.go.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any, Final, NamedTuple
 

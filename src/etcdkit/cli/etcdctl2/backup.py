@@ -16,8 +16,6 @@ Rules
 Upstream: etcdctl/ctlv2/command/backup_command.go; the first rule is that of 3.5's etcdutl.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -9,8 +9,6 @@ Rules
 Upstream: client/client.go; the texts of errors are its texts.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from binascii import b2a_base64

@@ -3,8 +3,6 @@
 Upstream: etcdctl/ctlv2/command/error.go. Most commands for members, users and roles use 1 for every error.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from typing import Final

@@ -15,8 +15,6 @@ Rules
 Upstream: github.com/urfave/cli 1.22 (Command.parseFlags, reorderArgs) over Go's flag package.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdkit.base.go.flags import invalid_value_text, short_reason, take_flags

@@ -5,8 +5,6 @@ Names are in a column as wide as the longest one of their block, plus two spaces
 Upstream: the templates of github.com/urfave/cli 1.22.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final
 

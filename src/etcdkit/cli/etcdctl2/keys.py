@@ -3,8 +3,6 @@
 Upstream: client/keys.go.
 """
 
-from __future__ import annotations
-
 from math import inf
 from posixpath import normpath
 from typing import Any, Final, NamedTuple

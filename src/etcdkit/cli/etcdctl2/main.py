@@ -17,8 +17,6 @@ Output and exit codes match etcdctl 3.4.23, except for help, --version and these
 Upstream: etcdctl/ctlv2/ctl.go and github.com/urfave/cli 1.22.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 from typing import Final, Protocol, cast

@@ -3,8 +3,6 @@
 Upstream: client/members.go.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any, Final, NamedTuple
 

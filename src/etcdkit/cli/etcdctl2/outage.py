@@ -3,8 +3,6 @@
 Such a member keeps the watch open, and sends nothing. So a thread asks for its /health.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from threading import Event, Thread

@@ -1,7 +1,5 @@
 """Output of API 2: text in which words from the command line keep their original bytes."""
 
-from __future__ import annotations
-
 import sys
 
 

@@ -3,8 +3,6 @@
 Upstream: etcdctl/ctlv2/command/format.go. JSON is that of Go's encoding/json for client.Response.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.go.text import json_string
 from etcdkit.cli.etcdctl2.keys import KeyEvent, KeyNode
 from etcdkit.cli.etcdctl2.output import print_error, print_line

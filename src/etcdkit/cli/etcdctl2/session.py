@@ -8,8 +8,6 @@ Before a command, the client asks the cluster for its members' URLs (unless `--n
 Upstream: etcdctl/ctlv2/command/util.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from time import monotonic
 from typing import TYPE_CHECKING, Final

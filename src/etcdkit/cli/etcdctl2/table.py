@@ -4,8 +4,6 @@ Names, shorthands, defaults and argument notations are those of etcdctl 3.4; the
 backquotes in a flag's description is the name of its value in the help.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, CommandFlag

@@ -1,7 +1,5 @@
 """Checks of a database file that the user names."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from importlib.util import find_spec

@@ -1,7 +1,5 @@
 """The longer texts of etcdutl's help. etcdctl does not load them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 ROOT_DETAILS: Final = """\

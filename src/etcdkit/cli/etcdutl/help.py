@@ -1,7 +1,5 @@
 """Usage texts in cobra's default layout, which etcdutl uses (etcdctl has its own)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

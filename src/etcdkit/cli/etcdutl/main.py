@@ -4,8 +4,6 @@ It works like etcdctl (`etcdkit.cli.etcdctl.main`), but with cobra's own texts a
 command needs are imported.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

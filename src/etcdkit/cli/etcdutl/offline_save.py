@@ -3,8 +3,6 @@
 The file is the same as that of `etcdctl snapshot save`. What only the log has is in it, too.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.admin.advice import check_nothing_missing, report_of

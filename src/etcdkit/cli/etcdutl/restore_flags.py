@@ -1,7 +1,5 @@
 """The flags of `snapshot restore`, for both etcdctl and etcdutl."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.cli.common.flags import BOOL, STRING, UINT, CommandFlag

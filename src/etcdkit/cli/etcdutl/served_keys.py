@@ -1,7 +1,5 @@
 """Opens the keys of a file, or those that a start would serve from a data directory."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager

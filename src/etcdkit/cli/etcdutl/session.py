@@ -1,7 +1,5 @@
 """The session of one run of etcdutl: the flags that its commands share. It uses no server."""
 
-from __future__ import annotations
-
 from math import inf
 from typing import TYPE_CHECKING
 

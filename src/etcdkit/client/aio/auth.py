@@ -1,7 +1,5 @@
 """Users, roles and their permissions, as `etcdctl auth`, `user` and `role` manage them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import cast
 

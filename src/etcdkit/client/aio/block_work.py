@@ -1,7 +1,5 @@
 """The background work of an object that has one block at a time, such as a registration or a schedule."""
 
-from __future__ import annotations
-
 import threading
 from abc import ABC, abstractmethod
 

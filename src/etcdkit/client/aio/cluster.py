@@ -1,7 +1,5 @@
 """The members of the cluster, as `etcdctl member` shows and changes them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdkit.base.display.reprs import describe

@@ -1,7 +1,5 @@
 """Elections: a lock whose holder, the leader, publishes a value."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing
 

@@ -10,8 +10,6 @@ The handler has a task or a thread of its own, so that the job can be taken from
 withdrawn before its lease ends: the next worker counts the records of the attempts as soon as the job is free.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum, auto
 from math import inf

@@ -13,8 +13,6 @@ A lease takes new jobs only for one TTL. A restore can bring back an old claim w
 worker is busy.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from time import monotonic
 from typing import NamedTuple

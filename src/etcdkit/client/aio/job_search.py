@@ -12,8 +12,6 @@ one passes a returning job by for up to 0.1 seconds. The cost of a take does not
 except that an upstream member counts all waiting jobs for a client's first take.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from heapq import merge
 from itertools import takewhile

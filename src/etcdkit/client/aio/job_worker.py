@@ -4,8 +4,6 @@ Each slot takes a job and runs it, in a loop. Slots that find the queue empty li
 each watch would receive the value of each new job.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Sends the requests of the readers in `client.keys`."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator
 from typing import Protocol
 

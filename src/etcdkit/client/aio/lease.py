@@ -1,7 +1,5 @@
 """A lease that is renewed in the background while its block runs."""
 
-from __future__ import annotations
-
 import threading
 from functools import partial
 from time import monotonic

@@ -25,8 +25,6 @@ What follows from them
 There is no mutex: a signal handler, a forked process or the interpreter's exit could find it taken for ever.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from time import monotonic

@@ -3,8 +3,6 @@
 It excludes `etcdctl lock`, `etcdctl elect`, and the locks and elections of Go's client.
 """
 
-from __future__ import annotations
-
 import os
 from typing import Self
 

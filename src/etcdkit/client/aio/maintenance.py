@@ -1,7 +1,5 @@
 """Maintenance of members by operators: status, history, space, alarms, snapshots, hashes, downgrades."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import suppress

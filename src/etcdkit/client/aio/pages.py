@@ -1,7 +1,5 @@
 """Reads a range of any size in pages, all at one revision."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Final
 

@@ -3,8 +3,6 @@
 The layout is that of `rpc.queue` and of Go's clients. Unlike them, it does not count other keys below `name/`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import AsyncGenerator
 from contextlib import closing, suppress

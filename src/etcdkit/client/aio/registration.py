@@ -1,7 +1,5 @@
 """A key that exists while its block runs, and is written again with a new lease whenever it was lost."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from weakref import WeakValueDictionary

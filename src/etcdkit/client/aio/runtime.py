@@ -3,8 +3,6 @@
 `sync/runtime.py` has the same names without `Async`, for threads.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

@@ -1,7 +1,5 @@
 """Adds a job to a queue at each due time, while its block runs. `queues/schedule.py` has the rules."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """The client as one operation sees it: after the next `close`, it stays closed. See `lifecycle`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

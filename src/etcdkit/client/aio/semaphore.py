@@ -1,7 +1,5 @@
 """A semaphore: the first `limit` places of a lock are holders (see `places`)."""
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -6,8 +6,6 @@ Rules
   * Each read asks the mirror whether its keys have changed. So the mirror's rules for closing and forks apply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ All reads of one attempt are at one revision, and its writes are kept back until
 Only a conflict is repeated. After another error the write may have been carried out, and the caller gets that error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import random
 from typing import Final

@@ -1,7 +1,5 @@
 """What recipes need of a client."""
 
-from __future__ import annotations
-
 from typing import Any, Protocol
 
 from google.protobuf.message import Message

@@ -1,7 +1,5 @@
 """A mutex inside one process, for the threads and event loops that share an object."""
 
-from __future__ import annotations
-
 import threading
 
 from etcdkit.client.aio.runtime import AsyncFlag

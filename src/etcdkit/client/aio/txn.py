@@ -1,7 +1,5 @@
 """A transaction: conditions, and what to do if they hold or not, as one step of the cluster."""
 
-from __future__ import annotations
-
 from etcdkit.base.display.reprs import describe
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore

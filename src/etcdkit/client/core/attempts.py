@@ -11,8 +11,6 @@ with a watch that was cancelled or whose member has no leader, and ends a keep-a
 Upstream: client/v3/retry.go, retry_interceptor.go, isHaltErr in client.go, recvKeepAliveLoop in lease.go.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Final
 

@@ -3,8 +3,6 @@
 etcd's errors are recognized by their texts: one code has many meanings, and codes differ between versions.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final
 

@@ -4,8 +4,6 @@ After a restore, upstream etcd lets each call wait until its log has reached the
 a token is dropped not only when it is refused, but also at the signs of a restore: outages and long silences.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.client.core.failure import NEEDS_LOGIN, Failure

@@ -12,8 +12,6 @@ Rules
 Upstream: client/v3/watch.go.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from enum import Enum
 from math import inf

@@ -1,7 +1,5 @@
 """The reason for a cancelled watch. A member's locks use it, so it imports nothing else of the client."""
 
-from __future__ import annotations
-
 from etcdkit.pb import rpc_pb2 as rpc
 
 

@@ -9,8 +9,6 @@ Rules
     a file needs no marks.
 """
 
-from __future__ import annotations
-
 import io
 import json
 from binascii import a2b_base64, b2a_base64

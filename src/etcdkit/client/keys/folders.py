@@ -8,8 +8,6 @@ costs at most one small read per folder, however many keys that contains. Reads 
 side by side.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from etcdkit.client.keys.prefix import PrefixReader

@@ -4,8 +4,6 @@ Each version is read at the revision before the next one, so later writes are no
 History begins anew when a key was deleted.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 from etcdkit.base.errors import Compacted, EtcdError

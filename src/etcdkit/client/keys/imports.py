@@ -1,7 +1,5 @@
 """The transactions of an import."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -9,8 +9,6 @@ guessed, as `protoc --decode_raw` does.
 Upstream: the files generated.proto of Kubernetes.
 """
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from collections.abc import Iterator

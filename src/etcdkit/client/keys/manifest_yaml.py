@@ -1,7 +1,5 @@
 """Writes a manifest of Kubernetes as YAML."""
 
-from __future__ import annotations
-
 import re
 import sys
 from typing import Any, Final

@@ -7,8 +7,6 @@ No request tells the size of a value in advance, so large values after small one
 gives that page up at the size that `method.KV_PAGE` names. Upstream builds all of it before the client can refuse it.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, Compacted, EtcdError

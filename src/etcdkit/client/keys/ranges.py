@@ -10,8 +10,6 @@ is split, and its parts are read one after the other:
 The ends decide only what a read costs: every choice gives the same keys.
 """
 
-from __future__ import annotations
-
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end
 
 

@@ -1,7 +1,5 @@
 """A read that takes many requests. `client.aio.keys.read_parts` sends them."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 
 from etcdkit.base.errors import EtcdError, RequestTooLarge

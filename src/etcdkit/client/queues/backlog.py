@@ -17,8 +17,6 @@ eight, and the CPU time of a 3.7.4 member with 30,000 waiting jobs:
     the horizon                   3.2, 4.4 ms    4.2, 13.2 ms
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter, deque
 from collections.abc import Container

@@ -21,8 +21,6 @@ Rules
   * Keys of any other form are left alone.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from time import time_ns

@@ -11,8 +11,6 @@ Rules
   * A quarantine has a time limit: the suspect may be waiting for a job that it keeps from starting.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from time import monotonic

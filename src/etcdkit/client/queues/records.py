@@ -1,7 +1,5 @@
 """What a queue tells about itself and about its jobs."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Final, Literal, NamedTuple, get_args
 

@@ -16,8 +16,6 @@ Rules
     right one. So a refused holder asks again, and adds the jobs that were refused if it takes over.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import Enum, auto
 from math import inf

@@ -1,7 +1,5 @@
 """The due times of a schedule, in microseconds since 1970."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
 from datetime import UTC, datetime, tzinfo

@@ -1,7 +1,5 @@
 """Describes the exception of a failed attempt, within a fixed size. The values of variables are never included."""
 
-from __future__ import annotations
-
 from typing import Final
 
 ERROR_CHARACTERS_MAX: Final = 1_000

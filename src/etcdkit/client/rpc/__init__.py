@@ -20,8 +20,6 @@ Importing this package is cheap: the classes are loaded at first use, so that a 
 client does not load asyncio.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """The thin client: the services and watches, above the calls and streams of its base class."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Self
 
 from etcdkit.client.rpc.aio_caller import AsyncCaller

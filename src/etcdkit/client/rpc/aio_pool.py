@@ -5,8 +5,6 @@ five after a cancellation, or after a single timeout of less than a second, and 
 calls are open. Other writes on a dropped connection have an unknown outcome.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -1,7 +1,5 @@
 """The renewals of one lease. Every keep-alive of the clients and of etcdctl is made here."""
 
-from __future__ import annotations
-
 from math import inf
 from time import monotonic
 from typing import Final

@@ -4,8 +4,6 @@ Keyword arguments are those of the builders in `request`. Each method has a `tim
 client's own, None waits for ever.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterable
 from contextlib import aclosing
 from typing import Any

@@ -1,7 +1,5 @@
 """A watch of the asynchronous client: `async for response in client.watch(watch_request(b"k", prefix=True))`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 

@@ -1,7 +1,5 @@
 """The I/O of a watch; `core.watch` makes its decisions. A lost stream is opened again, at any endpoint."""
 
-from __future__ import annotations
-
 import os
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator

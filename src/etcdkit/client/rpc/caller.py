@@ -17,8 +17,6 @@ Rules
   * Each failed attempt is passed to `report` with its original status; the caller gets it as `errors.client_error`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Sequence
 from math import inf
 from os import urandom

@@ -1,8 +1,6 @@
 # Generated from client/rpc/aio.py by tools/generate_sync_client.py. Do not edit.
 """The thin client: the services and watches, above the calls and streams of its base class."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Self
 
 from etcdkit.client.rpc.caller import Caller

@@ -1,7 +1,5 @@
 """The settings of a client's connections: time limit, TLS, pings. Both clients use them for every endpoint."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:

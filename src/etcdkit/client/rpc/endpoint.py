@@ -4,8 +4,6 @@ The scheme selects TLS: http and unix never use it, https and unixs always do, a
 client has a TLS configuration.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

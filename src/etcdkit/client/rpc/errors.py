@@ -5,8 +5,6 @@ the caller's deadline or cancellation > "context deadline exceeded", "context ca
 anything else                         > "rpc error: code = Unavailable desc = ..." as Go clients print it
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

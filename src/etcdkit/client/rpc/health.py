@@ -1,7 +1,5 @@
 """What a client knows about its endpoints: which are addresses, which have failed, and whose turn it is."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from time import monotonic
 from typing import Final

@@ -5,8 +5,6 @@ A member that is cut off from the others lets a read wait for longer than most c
 up, because it may only be a large read that needs all the time.
 """
 
-from __future__ import annotations
-
 from math import inf
 from time import monotonic
 from typing import Final, Protocol

@@ -3,8 +3,6 @@
 `pb.rpc_table` says which are repeated after a failure (see `core.attempts`), and which are hedged (see `hedging`).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from google.protobuf.message import Message

@@ -1,7 +1,5 @@
 """A watch of the synchronous client that threads can share."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Repeats a request that a member's limits have refused, for tools whose work may take long."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from time import monotonic

@@ -1,7 +1,5 @@
 """The connections of the synchronous client, one for each endpoint, and its ways to wait. `aio_pool` is its twin."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterator
 from contextlib import nullcontext

@@ -20,8 +20,6 @@ Rules
 Upstream: clientv3/concurrency. Details that the source leaves open are those of a running 3.5.1.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress

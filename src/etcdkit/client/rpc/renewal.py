@@ -1,8 +1,6 @@
 # Generated from client/rpc/aio_renewal.py by tools/generate_sync_client.py. Do not edit.
 """The renewals of one lease. Every keep-alive of the clients and of etcdctl is made here."""
 
-from __future__ import annotations
-
 from math import inf
 from time import monotonic
 from typing import Final

@@ -6,8 +6,6 @@ key, prefix=True      all keys that begin with key (an empty key: all keys)
 key, from_key=True    all keys >= key
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final
 

@@ -5,8 +5,6 @@ Keyword arguments are those of the builders in `request`. Each method has a `tim
 client's own, None waits for ever.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import closing
 from typing import Any

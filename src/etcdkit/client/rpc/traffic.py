@@ -1,7 +1,5 @@
 """The method of our own Traffic service. It is apart from `method`, so that other clients do not load its messages."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.client.rpc.method import method_of

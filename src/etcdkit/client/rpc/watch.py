@@ -1,7 +1,5 @@
 """A watch of the synchronous client: `for response in client.watch(watch_request(b"k", prefix=True))`."""
 
-from __future__ import annotations
-
 from time import monotonic
 
 from etcdkit.base.errors import EtcdError

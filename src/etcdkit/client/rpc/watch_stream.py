@@ -1,8 +1,6 @@
 # Generated from client/rpc/aio_watch_stream.py by tools/generate_sync_client.py. Do not edit.
 """The I/O of a watch; `core.watch` makes its decisions. A lost stream is opened again, at any endpoint."""
 
-from __future__ import annotations
-
 import os
 from abc import ABC, abstractmethod
 from collections.abc import Iterator

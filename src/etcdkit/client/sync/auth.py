@@ -1,8 +1,6 @@
 # Generated from client/aio/auth.py by tools/generate_sync_client.py. Do not edit.
 """Users, roles and their permissions, as `etcdctl auth`, `user` and `role` manage them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import cast
 

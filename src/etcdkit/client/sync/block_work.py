@@ -1,8 +1,6 @@
 # Generated from client/aio/block_work.py by tools/generate_sync_client.py. Do not edit.
 """The background work of an object that has one block at a time, such as a registration or a schedule."""
 
-from __future__ import annotations
-
 import threading
 from abc import ABC, abstractmethod
 

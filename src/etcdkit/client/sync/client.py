@@ -9,8 +9,6 @@ It connects with the first request. A request that failed is repeated on another
 always, writes only if they were certainly not sent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial

@@ -1,8 +1,6 @@
 # Generated from client/aio/cluster.py by tools/generate_sync_client.py. Do not edit.
 """The members of the cluster, as `etcdctl member` shows and changes them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdkit.base.display.reprs import describe

@@ -7,8 +7,6 @@ Rules
   * Nor are those of a login: in a program with one thread, they would stay open without a use.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

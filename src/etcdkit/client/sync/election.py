@@ -1,8 +1,6 @@
 # Generated from client/aio/election.py by tools/generate_sync_client.py. Do not edit.
 """Elections: a lock whose holder, the leader, publishes a value."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
 from inspect import iscoroutinefunction

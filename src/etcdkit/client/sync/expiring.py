@@ -5,8 +5,6 @@ If the put has certainly not happened, the lease is revoked. After an unknown ou
 would delete a key that others may have read. It also expires if the cluster does not take the revocation.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, EtcdError, PossiblyApplied

@@ -11,8 +11,6 @@ A signal handler may raise in any call. So callers keep `_begin` and their own b
 `_end` that was interrupted.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from contextlib import closing
 from functools import partial

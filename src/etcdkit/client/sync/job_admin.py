@@ -4,8 +4,6 @@
 It needs only a function that sends requests. Each write has a condition, so a record that is out of date does no harm.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

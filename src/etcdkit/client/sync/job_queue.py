@@ -5,8 +5,6 @@ A job costs three log entries: its put, its claim and its removal. A client that
 needs permission only for `NAME/jobs/`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import tzinfo
 from functools import partial

@@ -11,8 +11,6 @@ A take that ends before its block has begun costs no attempt. A worker that clai
 it to `failed/`, and takes the next one.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from contextlib import closing, suppress

@@ -5,8 +5,6 @@ That is the program's client, so holding costs no further connection. After a `c
 the program cannot close. All such work runs in a block of the spare, so its connections end with the last holder.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext

@@ -1,8 +1,6 @@
 # Generated from client/aio/keys.py by tools/generate_sync_client.py. Do not edit.
 """Sends the requests of the readers in `client.keys`."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from typing import Protocol
 

@@ -1,8 +1,6 @@
 # Generated from client/aio/lease.py by tools/generate_sync_client.py. Do not edit.
 """A lease that is renewed in the background while its block runs."""
 
-from __future__ import annotations
-
 import threading
 from functools import partial
 from time import monotonic

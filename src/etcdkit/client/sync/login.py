@@ -5,8 +5,6 @@ A member needs a tenth of a second of CPU to check a password. So the login runs
 is over leaves it running, and the next caller waits for the same one.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

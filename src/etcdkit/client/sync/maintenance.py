@@ -1,8 +1,6 @@
 # Generated from client/aio/maintenance.py by tools/generate_sync_client.py. Do not edit.
 """Maintenance of members by operators: status, history, space, alarms, snapshots, hashes, downgrades."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import suppress

@@ -15,8 +15,6 @@ Rules
     it is still followed, so a read gets the last state.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, ItemsView, Iterable, Iterator, Mapping, ValuesView

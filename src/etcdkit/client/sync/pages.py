@@ -1,8 +1,6 @@
 # Generated from client/aio/pages.py by tools/generate_sync_client.py. Do not edit.
 """Reads a range of any size in pages, all at one revision."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -4,8 +4,6 @@
 The layout is that of `rpc.queue` and of Go's clients. Unlike them, it does not count other keys below `name/`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Generator
 from contextlib import closing, suppress

@@ -1,8 +1,6 @@
 # Generated from client/aio/registration.py by tools/generate_sync_client.py. Do not edit.
 """A key that exists while its block runs, and is written again with a new lease whenever it was lost."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from weakref import WeakValueDictionary

@@ -3,8 +3,6 @@
 `aio/runtime.py` has the same names with `Async`, for event loops.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

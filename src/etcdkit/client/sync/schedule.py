@@ -1,8 +1,6 @@
 # Generated from client/aio/schedule.py by tools/generate_sync_client.py. Do not edit.
 """Adds a job to a queue at each due time, while its block runs. `queues/schedule.py` has the rules."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from functools import partial

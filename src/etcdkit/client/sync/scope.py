@@ -1,8 +1,6 @@
 # Generated from client/aio/scope.py by tools/generate_sync_client.py. Do not edit.
 """The client as one operation sees it: after the next `close`, it stays closed. See `lifecycle`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

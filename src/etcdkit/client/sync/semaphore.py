@@ -1,8 +1,6 @@
 # Generated from client/aio/semaphore.py by tools/generate_sync_client.py. Do not edit.
 """A semaphore: the first `limit` places of a lock are holders (see `places`)."""
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

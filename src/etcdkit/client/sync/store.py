@@ -1,8 +1,6 @@
 # Generated from client/aio/store.py by tools/generate_sync_client.py. Do not edit.
 """What recipes need of a client."""
 
-from __future__ import annotations
-
 from typing import Any, Protocol
 
 from google.protobuf.message import Message

@@ -1,8 +1,6 @@
 # Generated from client/aio/turns.py by tools/generate_sync_client.py. Do not edit.
 """A mutex inside one process, for the threads and event loops that share an object."""
 
-from __future__ import annotations
-
 import threading
 
 from etcdkit.client.sync.runtime import Flag

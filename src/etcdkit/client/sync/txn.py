@@ -1,8 +1,6 @@
 # Generated from client/aio/txn.py by tools/generate_sync_client.py. Do not edit.
 """A transaction: conditions, and what to do if they hold or not, as one step of the cluster."""
 
-from __future__ import annotations
-
 from etcdkit.base.display.reprs import describe
 from etcdkit.client.durations import Duration
 from etcdkit.client.operations import Condition, Operation, TxnResult

@@ -7,8 +7,6 @@ Rules
   * No request takes much longer than the wait's own timeout.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from math import inf
 from time import monotonic

@@ -5,8 +5,6 @@ A signal handler may raise at any line of a read, and the program may catch that
 have dropped a response, so the watcher is replaced by one that starts after the last change that was kept.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Generator, Iterator

@@ -7,8 +7,6 @@ the newest revision, and divides the range into short ones. Keys that come or go
 Pages and windows shrink where values are large: Go's etcd loads the values even if only names are asked for.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from functools import partial
 from typing import Final

@@ -8,8 +8,6 @@ Keys come in order, so the keys of a row follow each other. A finished row is ei
 the rest: the sums are exact, and memory does not grow with the store.
 """
 
-from __future__ import annotations
-
 import heapq
 from dataclasses import dataclass
 

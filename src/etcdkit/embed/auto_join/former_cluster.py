@@ -13,8 +13,6 @@ members are.
 A founder that has stopped refuses to start, too. Otherwise each restart would take writes until the next call.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The requests of --auto-join to the client ports of other members, with TLS and a user. Go's etcd serves them, too."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager, suppress

@@ -33,8 +33,6 @@ set to `auto` or to their version. If they raise it just after the last check, t
 start.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging

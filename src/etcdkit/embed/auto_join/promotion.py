@@ -1,7 +1,5 @@
 """The last step of --auto-join: a member that is a learner has itself promoted, also after a restart."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.errors import EtcdError

@@ -1,7 +1,5 @@
 """--auto-join as a part of the start: gives its steps the files, ports and client of the host."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

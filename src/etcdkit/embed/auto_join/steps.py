@@ -1,7 +1,5 @@
 """What the steps of --auto-join ask of a cluster at its client ports."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, Protocol
 

@@ -8,8 +8,6 @@
 Only a ticket means "no data". Silence, an error or any other answer never does.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 While the service does not answer, requests are repeated without end, at growing intervals.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from typing import Final

@@ -7,8 +7,6 @@ demands have registered. The first ones, in the order of registration, are the c
     --discovery-endpoints E --discovery-token T       v3 keys of another etcd, as of 3.6 (`embed.discovery.v3`)
 """
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.embed.discovery.attempts import DUPLICATE_NAME, INVALID_PEER_URL, INVALID_URL, Refused

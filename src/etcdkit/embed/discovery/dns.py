@@ -12,8 +12,6 @@ Upstream leaves out a host that has no address. A founder keeps it, and waits fo
 Upstream: client/pkg/srv, Config.GetDNSClusterNames.
 """
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.go.urls import parse_url

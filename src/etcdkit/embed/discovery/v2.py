@@ -9,8 +9,6 @@ id".
 Upstream: server/etcdserver/api/v2discovery, client/v2.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

@@ -8,8 +8,6 @@ A registration may be written again: a member that was interrupted while it wait
 Upstream: server/etcdserver/api/v3discovery.
 """
 
-from __future__ import annotations
-
 import logging
 import ssl
 from dataclasses import replace

@@ -5,8 +5,6 @@ member still takes part in Raft. As the leader, it sends a copy to a follower on
 or if no other voter takes over: see `leader_placement`. The follower then agrees with the donor, even a diverged one.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What all repairs of one start share: the member's settings, ports and record."""
 
-from __future__ import annotations
-
 from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.start.facts import may_repair, read_listed

@@ -9,8 +9,6 @@ and the store is read only after the second. A running member refuses both; at /
 for its leader.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import closing, suppress
 from dataclasses import asdict

@@ -1,7 +1,5 @@
 """Asks the peers, and gets the snapshot of the donor that the table chooses. It changes none of the member's files."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from pathlib import Path

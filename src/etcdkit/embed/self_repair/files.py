@@ -4,8 +4,6 @@ A repair builds no store. It leaves files from which the decision table (server.
 at any step, that table either finds them, or refuses again, and the repair is repeated. All raise OSError.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

@@ -1,7 +1,5 @@
 """What a member with a corrupt WAL, or with lost log entries, does before it starts."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import asdict, dataclass, replace
 

@@ -1,7 +1,5 @@
 """Notices and records that a member has lost log entries, and tells the operator how to replace it."""
 
-from __future__ import annotations
-
 import shlex
 
 from etcdkit.base.ids import format_id

@@ -1,7 +1,5 @@
 """The peer port of a member in repair: takes the snapshot that it has asked for, and answers no Raft message."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import Sequence

@@ -15,8 +15,6 @@ during the repair, so its peers see a slow restart, provided that it forgets non
 The argument assumes that the log was not rolled back and that the donor has not diverged (datadir/peers.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from etcdkit.base.invariant import LogRefused

@@ -4,8 +4,6 @@ A running member only records, and exits. The next start acts. The steps are imp
 start does not need them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import Any, Final

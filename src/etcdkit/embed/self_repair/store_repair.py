@@ -12,8 +12,6 @@ downgraded. The WAL has the requests, alarms and expiries, but not the member's 
   * The minimum TTL and the checkpoints of leases follow today's flags.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

@@ -3,8 +3,6 @@
 GET /self-repair    a Status as JSON; 404 from upstream, and with the feature gate off
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import Counter

@@ -6,8 +6,6 @@
 Upstream: embed.parseCompactionRetention.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -11,8 +11,6 @@ If 0 or "" means "the default", the field keeps the 0, and a property returns th
 etcd accepts too, mean the same.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import os
 from dataclasses import dataclass, fields

@@ -13,8 +13,6 @@ It stops the start if Go's etcd would act on it, or if it is, or looks like, a s
 Upstream: embed.ConfigFromFile.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path

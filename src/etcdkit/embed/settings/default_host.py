@@ -1,7 +1,5 @@
 """Finds the address of this machine's default route, without sending anything."""
 
-from __future__ import annotations
-
 import socket
 from typing import Final
 

@@ -9,8 +9,6 @@ StartError                the settings are valid, but do not fit the machine or 
 ShadowedVariable          a flag and its variable are both given
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

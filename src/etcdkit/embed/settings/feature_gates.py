@@ -5,8 +5,6 @@ A gate is a second way to set a boolean field of Config. Most of these fields al
 Upstream: pkg/featuregate, server/features.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final

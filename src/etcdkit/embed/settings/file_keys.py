@@ -3,8 +3,6 @@
 Each flag's name is a key. Go's etcd has other keys for some flags, in maps, and no key for a few.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Iterable

@@ -17,8 +17,6 @@ Each row is one line, however long, so that it reads as a table (therefore the t
 
 # ruff: noqa: E501
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final, Literal
 

@@ -3,8 +3,6 @@
 The result, ParsedServerFlags, only stores the given values; `precedence` makes a Config of it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

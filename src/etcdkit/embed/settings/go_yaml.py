@@ -10,8 +10,6 @@ Of several documents only the first one counts. Of equal keys the last one count
 Upstream: resolve.go of gopkg.in/yaml.v2, and sigs.k8s.io/yaml.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

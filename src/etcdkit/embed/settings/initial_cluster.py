@@ -7,8 +7,6 @@ The check matters only at the first start; later the log contains the members.
 Upstream: types.NewURLsMap, ServerConfig.VerifyBootstrap and advertiseMatchesCluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from etcdkit.base.go.text import SPACES

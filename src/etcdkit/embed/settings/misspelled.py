@@ -4,8 +4,6 @@ Other unknown variables only get a warning, because clients, images and Kubernet
 near spelling must be more alike than that of a key in a configuration file, and have no word of another meaning.
 """
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Mapping
 from typing import Final

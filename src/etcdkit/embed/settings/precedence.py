@@ -10,8 +10,6 @@ Dependencies:
   * a name alone means a cluster that consists of that member (see `with_default_cluster`).
 """
 
-from __future__ import annotations
-
 import dataclasses
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ The first start with them is the one that fails, and not a restart months later.
 exception: a member without peers may have an unprotected peer port. It closes that port, and lets no peer be added.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

@@ -4,8 +4,6 @@ Otherwise they would be silently ignored. The error names the flag and the reaso
 flags; this module adds single values of flags that otherwise work.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.go.urls import parse_url

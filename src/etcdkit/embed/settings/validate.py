@@ -6,8 +6,6 @@
 Upstream: embed.Config.Validate and the checks spread over embed.StartEtcd.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.go.duration import format_duration

@@ -6,8 +6,6 @@ flag causes a warning; but see `misspelled`. An empty variable counts as not set
 Upstream: pkg/flags.SetFlagsFromEnv.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from typing import Final

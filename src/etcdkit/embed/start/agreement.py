@@ -1,7 +1,5 @@
 """A restored member asks its peers until agreement_rules.py gives it an outcome."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace

@@ -18,8 +18,6 @@ served since. So an outcome is proposed and accepted only while a quorum is know
 Histories never mix even if these rules fail: a member has one outcome, and Raft rejects a peer with another cluster ID.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections import Counter

@@ -3,8 +3,6 @@
 It runs the start's own checks and its choice. So it has no rules of its own, and its errors are those of the start.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from dataclasses import dataclass, field, replace

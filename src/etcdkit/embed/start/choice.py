@@ -15,8 +15,6 @@ a log                                                       restart
 otherwise                                                   found
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdkit.embed.settings.config import Config

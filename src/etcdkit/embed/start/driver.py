@@ -4,8 +4,6 @@ A completed restore, a repair, and a store that fails to open change the facts, 
 same code runs in `etcd` and in the simulator (host.py). What a usual start does not need is imported where it is used.
 """
 
-from __future__ import annotations
-
 import gc
 from dataclasses import replace
 

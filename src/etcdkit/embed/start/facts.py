@@ -1,7 +1,5 @@
 """All that the choice of a start reads, beside the flags. Reading it changes no file."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdkit.base.invariant import StorageError

@@ -1,7 +1,5 @@
 """The record of a refused --force-new-cluster; see forced_start.py. It is a text file, and only its presence counts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final, Protocol
 

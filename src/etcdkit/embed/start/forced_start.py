@@ -12,8 +12,6 @@ The refusal is recorded: a service manager retries, and would pass on the day wh
 they are down at the first attempt, as when all hosts reboot together.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import Final

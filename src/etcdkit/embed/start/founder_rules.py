@@ -23,8 +23,6 @@ cluster has another ID, and a returning volume's log cannot mix with it. Founder
 No answer is remembered, because a peer's volume may return. Upstream does not wait, and answers as a member with data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The start of a founder: it asks its listed peers until founder_rules.py lets it write the first entries."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace

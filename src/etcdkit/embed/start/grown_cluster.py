@@ -5,8 +5,6 @@ refuses those calls, since the new founding has drawn another ID. This module as
 With the ID of the flags, the calls arrive, and `server.membership.peers` notices them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

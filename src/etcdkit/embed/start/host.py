@@ -3,8 +3,6 @@
 Pauses and timeouts use the clock of the running event loop.
 """
 
-from __future__ import annotations
-
 import logging
 import random
 from collections.abc import Callable

@@ -7,8 +7,6 @@
 Upstream: Config.PeerURLsMapAndToken, ServerConfig.VerifyBootstrap, VerifyJoinExisting, etcdserver.NewServer.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from dataclasses import replace

@@ -8,8 +8,6 @@ it waits, too, and shows that it has no data. It never founds.
 Upstream: server/etcdserver/cluster_util.go, membership.ValidateClusterAndAssignIDs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Sequence

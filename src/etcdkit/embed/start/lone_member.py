@@ -4,8 +4,6 @@ The peers are those in the log, or else those in --initial-cluster. A discovery 
 cannot take back its registration there.
 """
 
-from __future__ import annotations
-
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.protection import find_obstacle_to_peers

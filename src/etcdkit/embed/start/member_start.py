@@ -1,7 +1,5 @@
 """The start of a real member, as `Etcd` calls it: the driver, and what its choice leaves to do once Raft runs."""
 
-from __future__ import annotations
-
 import logging
 from contextlib import AbstractAsyncContextManager, nullcontext
 

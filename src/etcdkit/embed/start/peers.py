@@ -6,8 +6,6 @@
 Release 2.0 neither sends nor reads that header. It compares the body of the 503, so those sentences must not change.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Mapping

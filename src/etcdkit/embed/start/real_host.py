@@ -1,7 +1,5 @@
 """Implements `host.StartHost` with the member's files, ports and certificates."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -1,7 +1,5 @@
 """Shows the outcome of a restore on the peer port, so that a member that starts late can take it."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from dataclasses import asdict

@@ -1,7 +1,5 @@
 """What a restored member concludes from a peer's answer, apart from its vote. The rules are pure; restored.py asks."""
 
-from __future__ import annotations
-
 from etcdkit.base.ids import format_id
 from etcdkit.embed.start.agreement_rules import has_served, read_outcome
 from etcdkit.embed.start.states import PeerAnswer, PeerState

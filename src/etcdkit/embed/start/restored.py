@@ -15,8 +15,6 @@ before it asks them, and its port stays bound. So of two that start together, at
 is off cannot be seen.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """This module implements `host.RestoredFiles` for a real data directory. systemd waits while it copies a database."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdkit.base.loop.tasks import run_on_thread

@@ -1,7 +1,5 @@
 """What a member shows on its peer port before Raft runs, and what a starting member knows of a peer."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto

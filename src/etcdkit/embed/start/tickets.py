@@ -13,8 +13,6 @@ Rules
   * A member gives up its own ticket before it takes part in raft.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import random

@@ -1,7 +1,5 @@
 """Repeats a step of the start until it succeeds, and says why the member waits."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """The peer port of a member that has not started Raft. A silent port would make its peers wait for their timeouts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from starlette.requests import Request

@@ -4,8 +4,6 @@ A member that cannot be reached gets no further connections until a retry, every
 disconnected if no member accepts its connection. Upstream: server/proxy/tcpproxy/userspace.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from typing import Final

@@ -10,8 +10,6 @@ etcd ignores priorities if the endpoints take turns, and so sends connections to
 Upstream: server/proxy/tcpproxy/userspace.go.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from typing import Final

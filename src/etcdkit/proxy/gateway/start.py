@@ -3,8 +3,6 @@
 Upstream: server/etcdmain/gateway.go. Its messages go to standard output, as there.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -4,8 +4,6 @@ Memory per tunnel is limited: while one side does not read, the other one is not
 data is still delivered, then the other side is closed too, as in etcd.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final, cast

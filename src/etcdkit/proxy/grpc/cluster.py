@@ -6,8 +6,6 @@ The key has a lease, so that it is deleted when the proxy stops. Clients of etcd
 Upstream: server/proxy/grpcproxy/register.go, cluster.go; client/v3/naming/endpoints.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

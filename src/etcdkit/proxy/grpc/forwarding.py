@@ -1,7 +1,5 @@
 """Forwards calls unchanged: unary calls, and calls with one request and a stream of responses."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial

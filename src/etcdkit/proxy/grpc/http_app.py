@@ -6,8 +6,6 @@
 Upstream: server/proxy/grpcproxy/health.go, metrics.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

@@ -6,8 +6,6 @@ If the stream fails, pending renewals are sent to another member: renewing a lea
 answers, the clients' calls fail. Upstream: server/proxy/grpcproxy/lease.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 

@@ -1,7 +1,5 @@
 """The KV service of the gRPC proxy: answers some reads from the cache, and removes changed keys from it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from google.protobuf.message import DecodeError, Message

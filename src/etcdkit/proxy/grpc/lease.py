@@ -1,7 +1,5 @@
 """The Lease service of the gRPC proxy, without renewals (`keep_alive`)."""
 
-from __future__ import annotations
-
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.forwarding import Forwarding
 from etcdkit.proxy.grpc.namespace import Namespace

@@ -7,8 +7,6 @@ Rules
 The client's metadata, above all its `token`, is sent along with its call.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

@@ -1,7 +1,5 @@
 """The memory plan of the gRPC proxy. It has no Raft log, no store and no logins, but a cache."""
 
-from __future__ import annotations
-
 from etcdkit.base.host.memory_plan import FIXED_BYTES, MemoryPlan
 
 

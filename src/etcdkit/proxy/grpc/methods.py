@@ -1,7 +1,5 @@
 """The table of the gRPC proxy's methods: maps each path to its handler."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb.rpc_table import READ, RPC_BY_NAME, UNARY, RpcSpec

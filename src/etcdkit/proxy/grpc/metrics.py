@@ -1,7 +1,5 @@
 """The metrics of the gRPC proxy at /proxy/metrics: etcd_grpc_proxy_*, and those of the process."""
 
-from __future__ import annotations
-
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.proxy.grpc.watch import WatchProxy
 from etcdkit.server.metrics.text_format import Kind, MetricsPage, build_family

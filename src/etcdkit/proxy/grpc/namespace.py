@@ -6,8 +6,6 @@ Messages are changed in place. An empty key stays empty in requests in which mem
 Upstream: client/v3/namespace.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import chain
 from typing import Final

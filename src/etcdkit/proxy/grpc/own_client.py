@@ -1,7 +1,5 @@
 """The client for the proxy's own calls: its health check, its registration, and the member list."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Sequence

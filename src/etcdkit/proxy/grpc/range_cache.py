@@ -10,8 +10,6 @@ etcd keeps responses until a write through the same proxy changes them, and give
 Upstream: server/proxy/grpcproxy/cache.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from typing import Final

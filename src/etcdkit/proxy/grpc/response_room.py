@@ -4,8 +4,6 @@ So a read holds nothing while it waits for a member. A response that finds no ro
 member's memory, too. The read then waits for a grant of that size, and asks again.
 """
 
-from __future__ import annotations
-
 from etcdkit.transport.flow.budget import Accounts
 from etcdkit.transport.flow.pool import Claim
 from etcdkit.transport.flow.sizes import CALL_BYTES

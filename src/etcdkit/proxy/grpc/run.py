@@ -1,7 +1,5 @@
 """Runs the gRPC proxy: connects the parts, listens, registers. Upstream: server/etcdmain/grpc_proxy.go."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Sequence

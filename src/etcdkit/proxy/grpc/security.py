@@ -6,8 +6,6 @@ With --client-cert-auth, a member treats the common name of a certificate as the
 the proxy's certificate, so this may have no common name: otherwise all clients would act as that user.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ another member, without an effect for clients. Responses are passed on unchanged
 the last value of a protobuf field counts.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from copy import copy

@@ -18,8 +18,6 @@ As at a member, a call ends once its requests have ended and nothing more can be
 Upstream: server/proxy/grpcproxy/watch.go, watch_broadcast.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -10,8 +10,6 @@ Rules
 Upstream: server/proxy/httpproxy/reverse.go, proxy.go.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from time import monotonic

@@ -4,8 +4,6 @@ The list is refreshed every `refresh_seconds`, in a new random order; until then
 requests. Upstream: server/proxy/httpproxy/director.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -6,8 +6,6 @@ The file is written whenever members answer. With it the proxy finds the cluster
 that it was started with are gone. Upstream: etcdmain.startProxy, etcdserver.GetClusterFromRemotePeers.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The metrics of the v2 proxy: etcd_proxy_*, and those of the process. Upstream: server/proxy/httpproxy/metrics.go."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Final
 

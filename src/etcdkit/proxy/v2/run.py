@@ -1,7 +1,5 @@
 """Runs the v2 proxy: finds the cluster, listens on the client URLs. Upstream: etcdmain.startProxy."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -7,8 +7,6 @@
 `NotSent` means that no member has seen the request; after any other OSError it may have been carried out.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass

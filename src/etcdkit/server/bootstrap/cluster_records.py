@@ -1,7 +1,5 @@
 """The records on members and versions, in memory: a start checks them before it opens or changes the store."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from etcdkit.server.datadir.plan import Plan

@@ -17,8 +17,6 @@ once more, for the mark; that change is refused, and does nothing.
 Upstream: etcdserver.restartAsStandaloneNode, createConfigChangeEnts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -9,8 +9,6 @@ Until the WAL has the record, each start finds the mark of `force_new_cluster`, 
 does no harm, because no client has been served.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.disk.files import write_atomically
 from etcdkit.base.log import log_info
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot

@@ -3,8 +3,6 @@
 The first start reads it (`embed.start.restored`), and notes there if it has found a second copy at one of these URLs.
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field

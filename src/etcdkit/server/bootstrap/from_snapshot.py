@@ -21,8 +21,6 @@ Upstream: etcdutl/snapshot/v3_snapshot.go. Versions after 3.5.1 write the new co
 we; 3.5.1 leaves that of the old cluster.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable

@@ -19,8 +19,6 @@ Rules
 Upstream starts with the hard state as it is.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb.raft_values import HardState

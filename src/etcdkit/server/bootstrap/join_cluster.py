@@ -1,7 +1,5 @@
 """What a joining member has learnt of an existing cluster. `embed.start.join` and --auto-join ask for it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdkit.base.ids import format_id

@@ -9,8 +9,6 @@ cluster ID (`embed.start.founder_rules`).
 Upstream: membership.NewClusterFromURLsMap, raft.RawNode.Bootstrap.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -11,8 +11,6 @@ The checks come before the member takes part. After that, the directory has our 
 operator can no longer simply go back to the etcd that wrote it.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdkit.base.behavior import AUTO

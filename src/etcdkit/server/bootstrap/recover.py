@@ -17,8 +17,6 @@ This module sends no requests. `Identity` has all that other members were asked 
 Upstream: server/etcdserver/bootstrap.go, raft.go (startNode, restartNode).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final, cast

@@ -9,8 +9,6 @@ upstream's restore, a member starts with the revision and the cluster ID that it
 A time is the revision that a clock gives (`revision_bump.read_clock`). `embed.start.agreement_rules` has the agreement.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, dataclass
 from typing import Any, NamedTuple

@@ -6,8 +6,6 @@ a restore without --initial-cluster writes, forms one cluster with those that ha
 The log is replaced last, in one rename. Until then a start repeats all steps, and each has the same result again.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import ExitStack, closing

@@ -11,8 +11,6 @@ The members then agree on another ID, which tells two restores of the same conte
 Upstream derives the ID from the flags alone.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from dataclasses import replace

@@ -10,8 +10,6 @@ first start moves that record further, to a revision that grows with the clock (
 Upstream: etcdutl/snapshot/v3_snapshot.go, modifyLatestRevision.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 

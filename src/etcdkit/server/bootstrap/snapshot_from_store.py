@@ -4,8 +4,6 @@ From 3.6 on, that file has only what the buckets have, too: the members and the 
 it. In a cluster of 3.5 it has the keys of the v2 API, which nothing can replace.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdkit.pb.raft_values import Snapshot

@@ -3,8 +3,6 @@
 etcd looks only at the snapshot. Here the log counts, too: it may have the only keys, or the removal of the last one.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState
 from etcdkit.server.bootstrap.recover import Recovered

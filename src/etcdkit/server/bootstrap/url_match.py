@@ -3,8 +3,6 @@
 Upstream: pkg/netutil.URLStringsEqual.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from urllib.parse import urlsplit

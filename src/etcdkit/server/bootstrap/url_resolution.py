@@ -3,8 +3,6 @@
 Upstream: pkg/netutil.URLStringsEqual.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Final

@@ -9,8 +9,6 @@ Members that do not answer are ignored: they may be down.
 Upstream: server/etcdserver/cluster_util.go (isCompatibleWithCluster).
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import re

@@ -10,8 +10,6 @@ store's index. Otherwise it keeps the entries before that index, which spares a 
 Upstream: buildConfStateFromV3store (3.7).
 """
 
-from __future__ import annotations
-
 from etcdkit.base.behavior import Behavior
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.bootstrap.snapshot_from_store import make_snapshot

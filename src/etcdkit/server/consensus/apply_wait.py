@@ -6,8 +6,6 @@ after every turn. The wait is short: if apply lags further behind, the request f
 Upstream: EtcdServer.waitAppliedIndex, leasehttp.applyTimeout.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from typing import Final

@@ -7,8 +7,6 @@ A busy event loop does not give the GIL back, so a large read would make a healt
 yields at intervals while a job is outstanding.
 """
 
-from __future__ import annotations
-
 import asyncio
 import queue
 import threading

@@ -3,8 +3,6 @@
 The event loop goes on meanwhile, so such a wait is no pause (server/pauses.py), and only writes are late.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from typing import Final

@@ -1,7 +1,5 @@
 """Effects: what the raft loop must do for a member, in this order: write, send, apply, answer reads."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Entry, HardState, Message, Snapshot
 
 

@@ -12,8 +12,6 @@ Raft's safety does not depend on the speed of this clock. Upstream's does not sl
 leader on such disks.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.server.consensus.effects import Write

@@ -4,8 +4,6 @@ A leader sends heartbeats with each tick, before any write. If a tick comes more
 one, a slow disk or a lack of CPU time delayed it, and the heartbeats to all followers too.
 """
 
-from __future__ import annotations
-
 import logging
 from typing import Final
 

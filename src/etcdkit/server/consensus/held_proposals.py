@@ -9,8 +9,6 @@ Upstream drops them during a transfer, and their clients wait for the timeout. H
 For raft, the wait is a delay of the network.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

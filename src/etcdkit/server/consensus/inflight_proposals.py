@@ -27,8 +27,6 @@ after a restart or a step-down. Without a leader it drops the message, or keeps 
 (raft.Step and stepFollower of 3.5 to 3.7).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.invariant import InvariantError

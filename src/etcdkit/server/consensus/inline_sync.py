@@ -11,8 +11,6 @@ A stall is a sync that alone is a pause for all clients. Stalls come in series, 
 one, the thread gets all writes until the disk has been calm for a while.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.server.pauses import PAUSE_SECONDS

@@ -1,7 +1,5 @@
 """The interfaces of the raft loop: what it calls in the other parts of a server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

@@ -17,8 +17,6 @@ Any error of the disk or of apply stops the member: `on_failure` is called once,
 Work beside the change of state must not do that: see base.isolation.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -12,8 +12,6 @@ acknowledge it (raft/following.py). So sequential puts cost each follower one me
 followers may apply a millisecond later, and a lost acknowledgement is noticed only at the next heartbeat.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb.raft_values import Message

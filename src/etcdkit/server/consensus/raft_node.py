@@ -18,8 +18,6 @@ Rules
     (Raft paper, figure 2: it is volatile).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdkit.base.invariant import InvariantError

@@ -7,8 +7,6 @@ happen often.
 Upstream: raftConfig in server/etcdserver/bootstrap.go.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.rng import Random

@@ -1,7 +1,5 @@
 """The status of a raft node, for other parts of the server: who leads, and how far the log is applied."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 

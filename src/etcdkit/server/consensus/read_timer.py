@@ -4,8 +4,6 @@ If no read is confirmed for a few of the usual round trips, all members are aske
 slow delays the reads of one moment, and later reads do not ask it. Safety does not depend on this timer.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

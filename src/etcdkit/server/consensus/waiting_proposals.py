@@ -7,8 +7,6 @@ After a leader change, new proposals wait until the outcome of those in flight i
 A large backlog is retried one batch at a time, and new proposals pass it: on a slow link, it would block them for long.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final

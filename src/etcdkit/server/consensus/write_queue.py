@@ -13,8 +13,6 @@ If the cluster has another member, even a learner, the sync comes first.
 A snapshot from a leader is one long write. Later writes wait until it is installed.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from typing import Final, Protocol

@@ -3,8 +3,6 @@
 Each step is atomic or can be repeated. After a crash, the next start inspects and decides again.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from contextlib import closing, suppress

@@ -18,8 +18,6 @@ A missing `.snap` is made from the database or the log if they have all that it 
 The rows of repairs.py then turn some of these results into a repair or a wait.
 """
 
-from __future__ import annotations
-
 import shlex
 from typing import Final
 

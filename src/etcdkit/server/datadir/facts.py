@@ -1,7 +1,5 @@
 """What a data directory holds: the result of `inspect`, and the input of `decide`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads a data directory into `Facts`. No file is changed, and no fault of a file is raised: it becomes a `State`."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator

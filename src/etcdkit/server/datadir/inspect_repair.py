@@ -1,7 +1,5 @@
 """Reads the facts that only a repair needs. A healthy start does not import this module."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

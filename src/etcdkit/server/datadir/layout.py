@@ -1,7 +1,5 @@
 """The paths of a data directory (docs/reference/formats.md), and the lock that keeps members out of it."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 from collections.abc import Iterator

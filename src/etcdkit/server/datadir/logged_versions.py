@@ -1,7 +1,5 @@
 """Finds the log entries that set the cluster version or a downgrade."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

@@ -3,8 +3,6 @@
 Equal IDs prove it. Files of upstream, of a restore and of releases before 0.4 have none, so their content is compared.
 """
 
-from __future__ import annotations
-
 import shlex
 
 from etcdkit.base.ids import format_id

@@ -1,7 +1,5 @@
 """How offline commands get at the data: from a directory, they read what a start would serve, or are refused."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path

@@ -9,8 +9,6 @@ knows that its ID has run. So a rollback goes unnoticed if the leader has change
 that no remaining store lists as started, as in a cluster's first seconds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """The members of a stopped member's cluster, as its files show them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """How a start opens a data directory: a result of `decide`, and the input of `act`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

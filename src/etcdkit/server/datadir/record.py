@@ -7,8 +7,6 @@
 Unknown fields are kept. So a field must never change its meaning.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterable

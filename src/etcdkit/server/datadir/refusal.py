@@ -1,7 +1,5 @@
 """Why a data directory cannot be served. The text names the cause, and ends with a command that helps, if one does."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from etcdkit.base.invariant import StorageError

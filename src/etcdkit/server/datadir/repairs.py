@@ -12,8 +12,6 @@ A start waits for peers that it has not asked yet, and decides again after each 
 here, too, so that tests/support/server/repair_model.py explores them.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final

@@ -1,7 +1,5 @@
 """The newest snapshot of a stopped member's log. No file is changed: a member's start would rename unreadable ones."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from pathlib import Path
 

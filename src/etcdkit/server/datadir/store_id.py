@@ -6,8 +6,6 @@ The log gets its copy first. The file has these words:
     ID [SHA-256 of the bbolt file imported for this log] [unlogged] [began-empty] [words of later releases]
 """
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 from pathlib import Path

@@ -6,8 +6,6 @@
 All numbers are signed, big-endian, and 8 bytes long.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 from typing import Final

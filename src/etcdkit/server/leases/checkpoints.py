@@ -13,8 +13,6 @@ Rules
 Upstream: lessor.Renew, which waits for the reset of an applied checkpoint, but overlooks one in flight.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

@@ -12,8 +12,6 @@ may hang.
 Upstream: EtcdServer.LeaseRenew, lease/leasehttp.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress

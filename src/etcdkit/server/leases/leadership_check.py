@@ -24,8 +24,6 @@ A recent round is not enough to say that a lease does not exist: a new leader ma
 Upstream: EtcdServer.ensureLeadership, which asks only if its raft loop has stalled.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable

@@ -7,8 +7,6 @@ The time of leases starts when a new leader has applied the first entry of its t
 to apply, perhaps for many seconds, and cannot renew a lease.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 

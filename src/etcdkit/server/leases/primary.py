@@ -16,8 +16,6 @@ expiry. A leader that is deposed meanwhile forwards the keep-alive, or fails it 
 Upstream: EtcdServer.LeaseRenew, EtcdServer.leaseTimeToLive, lease/leasehttp.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 

@@ -10,8 +10,6 @@ so the leader renews each lease after its client asked.
 Implements `api.v3.lease_keepalive.Renewer`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial

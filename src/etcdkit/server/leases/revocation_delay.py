@@ -22,8 +22,6 @@ ends the wait: neither its files nor Raft's messages say how long ago the electi
 Upstream responds at once.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable

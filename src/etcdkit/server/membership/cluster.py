@@ -9,8 +9,6 @@ downgrades          the way back by one minor version
 publish             this member's name and client URLs
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

@@ -11,8 +11,6 @@ waits with that until a member has the target version; a later one does it at on
 Upstream: server/etcdserver/server.go (monitorVersions), cluster_util.go (decideClusterVersion).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence

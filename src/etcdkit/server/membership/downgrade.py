@@ -13,8 +13,6 @@ as etcd 3.6 does.
 Upstream: EtcdServer.Downgrade.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Awaitable

@@ -6,8 +6,6 @@ version that they know instead.
 Upstream: EtcdServer.monitorDowngrade.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 

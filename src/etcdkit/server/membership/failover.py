@@ -14,8 +14,6 @@ after it has lost its quorum, and the next leader extends them by only one. Behi
 had exited. So a leader that is not known to run etcdkit keeps its election timeout, too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from typing import Final

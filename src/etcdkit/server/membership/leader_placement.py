@@ -24,8 +24,6 @@ copy, it first tries to hand over, as if its disk were slow. It sends at once if
 In each case, the successor must pass `quorum_probe`. Failed probes and transfers are retried with backoff.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from math import inf

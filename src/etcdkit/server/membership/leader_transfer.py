@@ -9,8 +9,6 @@ the request timeout gets an error.
 Upstream: server/etcdserver/server.go (MoveLeader, TransferLeadership).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Sequence

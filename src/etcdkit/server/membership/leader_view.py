@@ -1,7 +1,5 @@
 """The leader's id and peer URLs, for HTTP requests to the leader outside of raft."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

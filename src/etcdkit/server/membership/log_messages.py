@@ -1,7 +1,5 @@
 """Logs membership changes, with etcd's messages. Upstream: membership.RaftCluster."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.behavior import Behavior

@@ -11,8 +11,6 @@ published itself as 3.6 does, and after a downgrade from 3.6, until the first v2
 the downgrade while members of 3.6 still run. Otherwise it counts as old: it must not block the v2 API.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

@@ -13,8 +13,6 @@ lacks that path, and must answer within the timeout.
 Upstream: etcdserver/cluster_util.go, etcdserver/corrupt.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

@@ -6,8 +6,6 @@ snapshot replaced the membership.
 Implements `transport.peer.Receiver`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Sequence

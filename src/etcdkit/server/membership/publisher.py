@@ -6,8 +6,6 @@ A version without the v2 API is not proposed while the v2 store has content. Eac
 that joins has no content yet.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.pb import membership_pb2

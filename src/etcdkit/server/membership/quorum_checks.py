@@ -9,8 +9,6 @@ Learners do not vote and are ignored.
 Upstream: membership.IsReadyTo...VotingMember, server/etcdserver/util.go (3.5.33).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple, Protocol
 

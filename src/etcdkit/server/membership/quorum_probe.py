@@ -16,8 +16,6 @@ Otherwise the leader logs `keeping the leadership`. A frozen leader also stays i
 successor would step down again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final

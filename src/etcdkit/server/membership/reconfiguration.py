@@ -9,8 +9,6 @@ progress, the leader drops the new one, and its request times out.
 Upstream: server/etcdserver/server.go (AddMember ... configure).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence

@@ -12,8 +12,6 @@ Etcd's members end by themselves, a second after they have learned of their remo
 that moment, or loses power, the rest may never find a leader.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 Whole requests race, not only their connections: a network may begin to drop the packets of an open connection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 

@@ -7,8 +7,6 @@ members' restarts. If the indexes differ, or a member does not answer, v2 reques
 Members of Go's etcd do not report their index, so they are not compared.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final

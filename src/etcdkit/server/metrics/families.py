@@ -7,8 +7,6 @@ Names, kinds and labels are exactly etcd's, because dashboards and alerts use th
 
 # ruff: noqa: E501
 
-from __future__ import annotations
-
 import resource
 from collections.abc import Callable
 from typing import Final, NamedTuple

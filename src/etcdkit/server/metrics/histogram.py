@@ -5,8 +5,6 @@
 That of prometheus_client is slower: it takes a lock and calls several objects per value.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Reads the values of a server's metrics at each scrape, where that needs more than a row of `families`."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress

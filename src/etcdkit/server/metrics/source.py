@@ -9,8 +9,6 @@ shown, as in etcd. Neither is one whose value is None: the member's version does
 Only the event loop's thread may use it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Final, Protocol

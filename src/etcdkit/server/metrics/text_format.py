@@ -8,8 +8,6 @@ Families are sorted by name, a family's samples keep their order, and labels are
 Most of a line is the same at each scrape. So the heads of lines, which are all but the value, are cached.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal

@@ -14,8 +14,6 @@ A promise is an upper bound: it counts refused requests, and entries that a gap 
 older states. A dry run is exact, but copies the whole database.
 """
 
-from __future__ import annotations
-
 import tempfile
 from dataclasses import replace
 from pathlib import Path

@@ -6,8 +6,6 @@ member/snap/*.snap.db   what a leader sent
 nothing                 the state before the first entry of the log
 """
 
-from __future__ import annotations
-
 import hashlib
 import sys
 from collections.abc import Callable, Container, Iterator

@@ -12,8 +12,6 @@ Etcd stops at a cluster version above its own, also at one that it replays. So t
 is in its files. After a downgrade, that is the cluster's version once the member has made its snapshot.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import closing

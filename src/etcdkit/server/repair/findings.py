@@ -1,7 +1,5 @@
 """What a rescue can find. Each line of its report is printed from one of these values; no decision reads the words."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar, NamedTuple

@@ -15,8 +15,6 @@ An anchor can be false: its request may be a refused repeat of one in a part of 
 Even that is no proof, so `trust` and `lost_records` weigh it against the checksums.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from typing import Final, NamedTuple
 

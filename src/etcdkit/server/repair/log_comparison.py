@@ -5,8 +5,6 @@ the replay has other revisions, and hardly any record is the same. Upstream also
 which shifts all later revisions. Damage changes single records, and shifts nothing.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterable
 from contextlib import closing

@@ -9,8 +9,6 @@ An entry replaces all earlier ones from its index on, as in a whole log. The los
 too. So an entry before a gap stays only if it was committed, or if the leader that wrote it also wrote the next one.
 """
 
-from __future__ import annotations
-
 import os
 from bisect import bisect_right
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ The database and the v2 store are replayed apart, because damage may end one of 
 members belong to the v2 store: they count in its index, which v2 requests compare and which names in-order keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import closing
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ requests were refused. It is used only where none was (`log_alignment`), and onl
 around the gap, byte for byte, and the stored checksums of the lost ones. No intact record is changed.
 """
 
-from __future__ import annotations
-
 import shutil
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Reads what is left of a stopped member: its log, and the states of its database that a rescue may begin with."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass, replace
 from itertools import pairwise

@@ -4,8 +4,6 @@ The log also has the requests that were refused. Only the state before an entry 
 the first entry for which that state is not known.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path

@@ -13,8 +13,6 @@ The directory is only read. What had to be built is in a scratch directory, whic
 and `uncertain` are empty, the files show no sign that an acknowledged write is lost or changed.
 """
 
-from __future__ import annotations
-
 import heapq
 import shutil
 import tempfile

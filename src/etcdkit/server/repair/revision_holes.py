@@ -4,8 +4,6 @@ No checksum shows such a loss if it happened in a bbolt file, even after the imp
 still be lost without a trace.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdkit.storage.backend.salvage.walk import Gap

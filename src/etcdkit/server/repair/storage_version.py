@@ -7,8 +7,6 @@ version: this is for members that did not live to do it.
 Upstream: server/storage/schema and etcdutl/etcdutl/migrate_command.go of 3.7.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from typing import Final, NamedTuple

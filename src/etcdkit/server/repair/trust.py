@@ -14,8 +14,6 @@ The other modules collect evidence, or act on levels:
 A record has the level of its range, unless it shows a sign of damage itself.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

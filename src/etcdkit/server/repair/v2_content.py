@@ -6,8 +6,6 @@
 Upstream: etcdutl/etcdutl/check_command.go of 3.5.33.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ In an overload all requests are slow, and the text of a request costs more than 
 for as many lines as the log's sampling lets pass. The metrics count all requests.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import time

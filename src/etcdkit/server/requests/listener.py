@@ -3,8 +3,6 @@
 each turn    cork > deliver answers > write watch events > flush
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 

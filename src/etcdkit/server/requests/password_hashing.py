@@ -10,8 +10,6 @@ The hashes are those of Go's bcrypt package: `$2a$`, for passwords of at most 72
 refused; when a password is compared, further bytes are ignored.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re

@@ -5,8 +5,6 @@
 A request whose client has left is dropped at its turn. A started computation always runs to its end.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, Final, Protocol
 from weakref import WeakValueDictionary

@@ -4,8 +4,6 @@ As in upstream, the size is that of the file. But with the space guard, free pag
 otherwise help only after a defragmentation.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Container
 from typing import Any, Final

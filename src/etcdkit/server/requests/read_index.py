@@ -10,8 +10,6 @@ Rules
   * No read waits longer than the timeout, even if there is no leader and so no round can start.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from etcdkit.state.request.auth_info import AuthInfo

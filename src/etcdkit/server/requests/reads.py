@@ -6,8 +6,6 @@
 Upstream: EtcdServer.Range, linearizableReadLoop.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

@@ -6,8 +6,6 @@ acts. A change that the raft loop has may be applied at any time, so it is never
 Ranges need none: `reads` checks their auth revision when it reads the keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdkit.base.errors import EtcdError, unexpected

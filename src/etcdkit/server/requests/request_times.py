@@ -3,8 +3,6 @@
 A request reads the clock once at its start; the results of one turn share the second reading.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -11,8 +11,6 @@ Writes that come between the measurement and the proposal can still enlarge a wr
 Upstream builds any response, and is killed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial

@@ -5,8 +5,6 @@ They contain no transport objects, so the API could run in another process. Nega
 own calls, which wait in a future or a callback.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

@@ -13,8 +13,6 @@ retries a proposal that is known to be lost (see `consensus.inflight_proposals`)
 results of revocations wait (see `leases.revocation_delay`).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

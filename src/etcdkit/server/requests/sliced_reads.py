@@ -14,8 +14,6 @@ A client cannot know the size of a page in advance. So an export sends the heade
 Upstream ignores the field, and builds up to 256 values for a page.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from functools import partial

@@ -6,8 +6,6 @@ time. So one look at the clock per turn shows whether any may have been slow; on
 Upstream: etcdserver/util.go, warnOfExpensiveReadOnlyRangeRequest and -TxnRequest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from etcdkit.base.loop.isolation import isolated

@@ -10,8 +10,6 @@ timeout was never proposed: it gets `NeverProposed`.
 Upstream: EtcdServer.parseProposeCtxErr.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from etcdkit.base.errors import (

@@ -7,8 +7,6 @@ While authentication is on, the member therefore makes such a read about once a 
 A member that lags during `auth enable` may refuse the first tokens, so that their clients log in again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable

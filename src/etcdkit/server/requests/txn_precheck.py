@@ -18,8 +18,6 @@ the check: a writing transaction that names a revision first waits for a ReadInd
 The check also refuses a transaction or a deletion whose response cannot fit into memory: see `response_limit`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from etcdkit.base.errors import EtcdError

@@ -14,8 +14,6 @@ limit: above it, each member refuses writes of its own clients.
 Upstream: server/etcdserver/v2_server.go, server.go (sync).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

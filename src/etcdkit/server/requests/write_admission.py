@@ -7,8 +7,6 @@ cluster is not overloaded but unavailable: then the waiting writes time out, too
 An admitted write is held, under the same rules, while the space guard makes room for it.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from functools import partial

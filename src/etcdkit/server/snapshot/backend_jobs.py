@@ -1,7 +1,5 @@
 """Waits for a background job of the backend, which makes progress only when the backend is polled."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

@@ -4,8 +4,6 @@ The v2 store is encoded twice: first only to count its bytes, because the first 
 and then piece by piece, as the client reads. So a backup needs neither a copy in memory, nor room on the disk.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import Final

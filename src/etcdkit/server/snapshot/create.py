@@ -17,8 +17,6 @@ a v2 request. The update of a v2 directory cuts the log in memory, too (see `sta
 Upstream: EtcdServer.snapshot, storage.SaveSnap.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from typing import Final, Protocol

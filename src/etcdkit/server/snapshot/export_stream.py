@@ -1,7 +1,5 @@
 """Reads an export of the store while its child process writes it: a snapshot for a client or for a follower."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

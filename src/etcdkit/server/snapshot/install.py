@@ -15,8 +15,6 @@ snapshot already, and cannot take that back.
 Upstream: EtcdServer.applySnapshot, raftNode.start.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Iterator

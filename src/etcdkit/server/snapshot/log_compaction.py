@@ -14,8 +14,6 @@ Rules
 Upstream: EtcdServer.snapshotIfNeededAndCompactRaftLog (3.6), which counts only entries and does not look at followers.
 """
 
-from __future__ import annotations
-
 import logging
 from bisect import bisect_left
 from collections.abc import Callable

@@ -15,8 +15,6 @@ written twice, and the event loop reads them. The files hold at most four times 
 that, or if a file fails its checksum, the follower gets another snapshot.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import suppress

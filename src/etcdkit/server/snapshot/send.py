@@ -12,8 +12,6 @@ the log afterwards. Otherwise a follower of a large, busy store would need one s
 Upstream: createMergedSnapshotMessage, sendMergedSnap.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

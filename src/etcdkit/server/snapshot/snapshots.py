@@ -1,7 +1,5 @@
 """Snapshots of one member: it creates its own, sends the state to followers, and installs that of a leader."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager

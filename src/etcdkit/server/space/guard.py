@@ -11,8 +11,6 @@ Rules
   * A learner drops no history, and raises no alarm.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import Final

@@ -9,8 +9,6 @@ Rules
   * In all other cases the history counts as old.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -7,8 +7,6 @@ Rules
   * Nothing is withdrawn while CORRUPT is raised: upstream 3.5 would then enforce neither alarm.
 """
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 from typing import Final

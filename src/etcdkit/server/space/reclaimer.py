@@ -9,8 +9,6 @@ How much a compaction frees is not known before it has run, so each step is meas
 differ in their quotas and volumes. If several propose at once, they name about the same revision.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

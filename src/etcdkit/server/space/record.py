@@ -6,8 +6,6 @@ store, so it does not count for other data that is copied into the directory.
 A file that is missing or unreadable counts as empty, which is the safe side: history and alarms stay.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from dataclasses import asdict, dataclass

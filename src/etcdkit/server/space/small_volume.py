@@ -4,8 +4,6 @@ A follower that catches up gets the writes of minutes within seconds, faster tha
 space. So it ignores new entries while it is over its plan and is freeing space. Raft sends them again.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.log import log_warn

@@ -8,8 +8,6 @@ Rules
     again.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Step 2: a store in the file format of LMDB 1.0 is copied into ours. The copy replaces it by one rename."""
 
-from __future__ import annotations
-
 import logging
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Step 4: removes what is left of the layout before 0.5. It needs the log, which offline commands may not know."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.disk.files import sync_directory

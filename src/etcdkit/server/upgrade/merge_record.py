@@ -4,8 +4,6 @@ Those releases keep the fields that they do not know, and without the second fil
 form. So a rollback is safe. If such a release saves the record, it writes the second file again, which is then newer.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any, Final

@@ -7,8 +7,6 @@ self-repair keeps the new store there, and the old one as `db.NUMBER.old`. A res
 store into `snap`; `member/store/db` is then outdated, and the operator can delete it.
 """
 
-from __future__ import annotations
-
 import errno
 import logging
 import os

@@ -8,8 +8,6 @@ member/replaced-*/             a data directory with a store whose `snap` a scri
 member/snap/db.no-checksums    says that `db` has none yet. Before 0.5, the pointer says that
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -1,7 +1,5 @@
 """Reads a store that has no checksums, in either file format. Only the steps and offline commands open one."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager

@@ -16,8 +16,6 @@ Rules
   * A start can still refuse a flag after the upgrade, such as a --behave-as that does not fit the data.
 """
 
-from __future__ import annotations
-
 import fcntl
 import logging
 import os

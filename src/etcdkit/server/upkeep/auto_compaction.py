@@ -1,7 +1,5 @@
 """Automatic compaction: proposes the compactions of `--auto-compaction-retention` while this member leads."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.errors import Compacted, EtcdError

@@ -15,8 +15,6 @@ Revision mode keeps the last n revisions and checks every five minutes.
 Upstream: server/etcdserver/api/v3compactor.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

@@ -5,8 +5,6 @@
 A defragmentation waits for the compactions that were requested before it: otherwise it would copy their revisions.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -14,8 +14,6 @@ Rules
 Upstream members are left out: a hash cannot give way there, and some versions hash the same history differently.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple, Protocol
 

@@ -15,8 +15,6 @@ member that differs. The check of compactions trusts the majority; without one i
 Upstream: etcdserver/corrupt.go.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace

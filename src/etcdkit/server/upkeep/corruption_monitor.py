@@ -6,8 +6,6 @@ hashes (--experimental-compact-hash-check-enabled, --experimental-compact-hash-c
 Upstream: EtcdServer.monitorKVHash, EtcdServer.monitorCompactHash.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

@@ -6,8 +6,6 @@ serve other requests.
 Source: etcdserverpb.Maintenance; upstream: server/etcdserver/api/v3rpc/maintenance.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator

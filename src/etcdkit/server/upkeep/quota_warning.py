@@ -3,8 +3,6 @@
 The same keys can take a third more room here than in Go's etcd. One full member stops the writes of the whole cluster.
 """
 
-from __future__ import annotations
-
 import logging
 from typing import Final
 

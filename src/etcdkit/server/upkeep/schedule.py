@@ -3,8 +3,6 @@
 Tasks that compete are admitted in the order in which they become ready, so none can starve another.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator

@@ -3,8 +3,6 @@
 A start verifies everything, too, so it counts as the first scrub. The backend stops the member if it finds damage.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from typing import Final

@@ -1,7 +1,5 @@
 """Upkeep of a member's data: compaction, defragmentation, snapshots for clients, checks for corruption."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 
 from etcdkit.base.loop.tasks import TaskOwner

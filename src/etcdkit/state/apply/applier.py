@@ -20,8 +20,6 @@ Rules
 Upstream: server/etcdserver/apply.go.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

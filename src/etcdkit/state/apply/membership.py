@@ -9,8 +9,6 @@ Every member decides the same, because the membership at that index of the log i
 Upstream: server/etcdserver/server.go (applyConfChange), membership.ValidateConfigurationChange.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -13,8 +13,6 @@ Rules
   * Today's flag decides about all others. So with an unchanged flag, each entry has the result that it had.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ memory what it would have after a restart from them. The parts are read in the o
 Upstream: EtcdServer.applySnapshot.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from dataclasses import dataclass
 

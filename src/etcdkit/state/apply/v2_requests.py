@@ -3,8 +3,6 @@
 Upstream: server/etcdserver/apply_v2.go.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Final
 

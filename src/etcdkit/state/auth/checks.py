@@ -11,8 +11,6 @@ Using a lease can delete the keys of other users: a user other than root needs w
 Ranges are checked as the client sent them. Upstream: etcdserver/apply_auth.go.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from etcdkit.base.errors import PermissionDenied

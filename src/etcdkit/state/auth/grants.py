@@ -9,8 +9,6 @@ start, the range is empty, and needs permission for its start key only.
 Upstream: server/auth/range_perm_cache.go.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterable
 from typing import Final

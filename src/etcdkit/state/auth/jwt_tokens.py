@@ -10,8 +10,6 @@ A restore gives the cluster a new ID, which ends the tokens of the old one.
 Upstream: server/auth/jwt.go.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import logging

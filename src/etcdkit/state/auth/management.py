@@ -6,8 +6,6 @@ changed.
 Upstream: server/auth/store.go.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 from bisect import bisect_left, bisect_right

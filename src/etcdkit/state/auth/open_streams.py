@@ -14,8 +14,6 @@ proxy. Two kinds need no entry here. A keep-alive stream checks each request, an
 Upstream checks a stream only when it begins.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError

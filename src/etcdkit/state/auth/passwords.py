@@ -7,8 +7,6 @@ upstream's. So after a restart or a snapshot, a member knows only that a passwor
 the users of upstream's older JWTs must log in again.
 """
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass
 from typing import Final

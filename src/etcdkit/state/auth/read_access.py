@@ -4,8 +4,6 @@ The token shows once who the user is, and may expire later. From then on the acc
 same password, and may read all ranges of the stream. The password does not matter to a user with a certificate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from etcdkit.base.errors import InvalidAuthToken, PermissionDenied, UserEmpty

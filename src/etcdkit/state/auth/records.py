@@ -6,8 +6,6 @@
 Names are bytes, because Go accepts names that are not UTF-8.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -20,8 +20,6 @@ The rules are those of 3.5.33. 3.5.1 does not have the following ones, which mat
 Upstream: server/auth/store.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 etcd 3.7 refuses such a request. If it finds one in the log, it exits, and does so again at each start.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from etcdkit.base.errors import INTERNAL, EtcdError

@@ -6,8 +6,6 @@
 Texts of errors are etcd's. Upstream: server/auth/options.go, auth.NewTokenProvider.
 """
 
-from __future__ import annotations
-
 import logging
 import secrets
 import time

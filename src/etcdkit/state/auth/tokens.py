@@ -12,8 +12,6 @@ not compared here. Go's members compare it, and up to 3.5.2 they expect the inde
 Upstream: server/auth/simple_token.go.
 """
 
-from __future__ import annotations
-
 import math
 import string
 from collections.abc import Callable

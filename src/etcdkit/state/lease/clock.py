@@ -5,8 +5,6 @@ expire although they are being granted or renewed. A lease may live longer than 
 Nor can a lease be renewed while one entry is applied in many slices, so that time is left out in the same way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

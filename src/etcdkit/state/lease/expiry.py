@@ -7,8 +7,6 @@
 Upstream: lease.LeaseExpiredNotifier, lessor.revokeExpiredLeases, EtcdServer.revokeExpiredLeases.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping
 from heapq import heapify, heappop, heappush, heapreplace

@@ -3,8 +3,6 @@
 key: lease id, u64 big-endian    value: leasepb.Lease{ID, TTL, RemainingTTL}
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

@@ -13,8 +13,6 @@ Rules
 Upstream: lease/lessor.go.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator
 from heapq import heappop, heappush

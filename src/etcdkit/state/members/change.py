@@ -10,8 +10,6 @@ Its `id` is the id of the request: the result goes to the proposer that waits fo
 Source: raftpb.ConfChange; upstream: server/etcdserver/api/membership.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A member of the cluster, and its JSON forms in the v2 store, the `members` bucket and configuration changes."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

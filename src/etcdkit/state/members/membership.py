@@ -17,8 +17,6 @@ Rules
 Upstream: server/etcdserver/api/membership.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum

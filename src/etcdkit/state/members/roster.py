@@ -1,7 +1,5 @@
 """The members that a file knows at one index of the log: evidence of which changes the cluster has accepted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ member writes it by itself.
 Upstream: server/storage/schema.
 """
 
-from __future__ import annotations
-
 import json
 
 from etcdkit.base.behavior import Behavior

@@ -9,8 +9,6 @@ so it refuses to start. A newer one starts, also during a downgrade, as from etc
 Upstream: server/etcdserver/api/membership/downgrade.go.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple
 

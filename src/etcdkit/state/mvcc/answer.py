@@ -6,8 +6,6 @@ A response with large values is a list of pieces, among them the values as they 
 than to send them piece by piece, mostly because the system must provide fresh memory.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import Final
 

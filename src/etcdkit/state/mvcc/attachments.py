@@ -1,7 +1,5 @@
 """The store's interface to leases: does a lease exist, and which keys are attached to it."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 

@@ -1,7 +1,5 @@
 """One event of the history: a key was set or deleted at a revision."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.varint import encode_varint

@@ -20,8 +20,6 @@ Rules
 Upstream: mvcc/kvstore_compaction.go.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from heapq import heapify, heappop
 from typing import Final

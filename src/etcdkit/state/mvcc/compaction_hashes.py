@@ -15,8 +15,6 @@ Rules
 Upstream: mvcc/hash.go, mvcc/kvstore_compaction.go.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import replace
 from typing import Final

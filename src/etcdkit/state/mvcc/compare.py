@@ -5,8 +5,6 @@ counts as 0. A target value that the client did not set is 0, or the empty value
 an unknown result is true.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from etcdkit.pb.kv_pb2 import KeyValue

@@ -1,7 +1,5 @@
 """Counters of the store, for the metrics."""
 
-from __future__ import annotations
-
 
 class Counters:
     """Plain numbers that only grow."""

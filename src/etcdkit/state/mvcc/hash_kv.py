@@ -15,8 +15,6 @@ The hash is computed in slices. The caller holds the compacted revision: a later
 Upstream: mvcc/hash.go, mvcc/kvstore.go.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Reads the changes of a range of revisions from the backend, for watchers."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator
 

@@ -19,8 +19,6 @@ Rules
 Upstream: mvcc/index.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from time import sleep
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """A set of key intervals [start, end), kept as sorted starts and sorted ends, so that a lookup is two bisections."""
 
-from __future__ import annotations
-
 from bisect import bisect_right, insort
 
 

@@ -17,8 +17,6 @@ Rules
 Upstream: mvcc/key_index.go (generations are implied here: each tombstone ends one).
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import Final
 

@@ -11,8 +11,6 @@ Rules
 `sortedcontainers` is not used, because it cannot load sorted runs in bulk, and keeps its lists private.
 """
 
-from __future__ import annotations
-
 import ctypes
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """What a range filters and sorts by, and what keys_only returns: the fields of a KeyValue besides its value."""
 
-from __future__ import annotations
-
 from etcdkit.state.mvcc.key_history import main_of
 from etcdkit.state.mvcc.key_value import describe, encode_key_value
 

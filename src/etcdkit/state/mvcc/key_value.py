@@ -6,8 +6,6 @@ agrees with Go members only if the bytes are equal.
 mypyc compiles a format that has only `%b` to one allocation and its copies. That is much faster than `join`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.invariant import StorageError

@@ -9,8 +9,6 @@ Rules
   * A leader's snapshot replaces the history, and ends all holds. A read that then misses its revision starts again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

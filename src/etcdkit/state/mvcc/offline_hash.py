@@ -4,8 +4,6 @@ It counts the same records as `hash_kv`. After a compaction, a first pass finds 
 Memory grows with the number of keys, not with their values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final
 

@@ -15,8 +15,6 @@ Rules
 Upstream: EtcdServer.rangeStream, of 3.7.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import Final
 

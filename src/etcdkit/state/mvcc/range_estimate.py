@@ -1,7 +1,5 @@
 """Estimates the work and the response of a range without reading it. The result may be far off in both directions."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb.rpc_pb2 import RangeRequest

@@ -10,8 +10,6 @@ etcd does. Equal elements keep the order of their keys.
 Upstream: etcdserver/apply.go, applierV3backend.Range.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from etcdkit.base.varint import encode_varint

@@ -6,8 +6,6 @@ Rules
   * A rank is an integer or a value. To compare or free a value takes time by its size, which counts for the slice.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from etcdkit.state.mvcc.answer import SLICE_BYTES, Steps

@@ -13,8 +13,6 @@ the values of the selected ones. A record that is read for another reason is dro
 Upstream: mvcc.TxnRead; mvcc/kvstore_txn.go, rangeKeys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

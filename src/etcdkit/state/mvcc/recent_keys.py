@@ -4,8 +4,6 @@ Each page of a long list is read at the revision of the first page, and must cou
 and counts only the keys of the newest revision directly. Two of these lists give the difference to an older revision.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from typing import Final
 

@@ -4,8 +4,6 @@ The size is that of the KeyValues. Two cases are estimates. A sorted range with 
 which may not be the selected ones. And each operation of a transaction is measured on the state before it.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.answer import Steps, size_of
 from etcdkit.state.mvcc.range_query import RangeQuery, has_filters

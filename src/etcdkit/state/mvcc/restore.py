@@ -10,8 +10,6 @@ removed the newest records, if all of them were tombstones (etcd issue 17780).
 Upstream: mvcc/kvstore.go, restore.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

@@ -25,8 +25,6 @@ first slice.
 Upstream: mvcc/kvstore.go, etcdserver/apply.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import closing
 from typing import Final

@@ -1,7 +1,5 @@
 """Protobuf tags of the messages that the store encodes itself: the field number times 8, plus the wire type."""
 
-from __future__ import annotations
-
 from typing import Final
 
 # KeyValue

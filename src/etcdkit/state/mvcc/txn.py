@@ -14,8 +14,6 @@ response exceeds ANSWER_BYTES_MAX, no more ranges are read.
 Upstream: etcdserver/apply.go, applierV3backend.Txn, which blocks everything else until it is done.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.varint import encode_varint

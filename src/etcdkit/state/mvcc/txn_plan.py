@@ -8,8 +8,6 @@ on all of them runs in slices.
 Bytes that are not a transaction cause the error that a Go server returns for a request that it cannot unmarshal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 

@@ -8,8 +8,6 @@ the two branches of a nested one exclude each other, so the same key may be put 
 Upstream: etcdserver/api/v3rpc/key.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain
 from typing import Final

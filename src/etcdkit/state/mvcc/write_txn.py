@@ -14,8 +14,6 @@ Rules
 Upstream: mvcc.TxnWrite; mvcc/kvstore_txn.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import chain, islice
 

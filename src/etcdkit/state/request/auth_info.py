@@ -3,8 +3,6 @@
 It is stored in the header of an entry, so that each member can tell whether permissions have changed since then.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 

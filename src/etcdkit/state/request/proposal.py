@@ -14,8 +14,6 @@ stops the member at every start. So if the protobuf library refuses its unknown 
 Source: raft_internal.proto.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError

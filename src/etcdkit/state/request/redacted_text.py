@@ -7,8 +7,6 @@ A value is replaced by its size. A token or a password is left out (etcd logs si
 Upstream: api/etcdserverpb/raft_internal_stringer.go; the form is that of Go's compact text of protobuf.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 Upstream: server/etcdserver/quota.go; nested operations count, as since 3.6.14.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.pb import rpc_pb2

@@ -8,8 +8,6 @@ They ignore two further fields, which are written only if they are needed: "HadK
 Upstream: store.Save and store.Recovery, and Go's encoding/json.
 """
 
-from __future__ import annotations
-
 import datetime
 import json
 import re

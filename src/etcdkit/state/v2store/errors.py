@@ -1,7 +1,5 @@
 """Errors of the v2 API: they have their own codes and texts, and clients get them as JSON."""
 
-from __future__ import annotations
-
 from typing import Final
 
 KEY_NOT_FOUND: Final = 100

@@ -9,8 +9,6 @@ values above 16 KiB, a watcher that is far behind gets `event index cleared` soo
 Upstream: server/etcdserver/api/v2store/event.go, event_queue.go, event_history.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

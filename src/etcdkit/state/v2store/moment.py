@@ -11,8 +11,6 @@ Every `.snap` up to etcd 3.6 contains this JSON, byte for byte as Go's encoder w
 Upstream: store.Save.
 """
 
-from __future__ import annotations
-
 import heapq
 import io
 from collections.abc import Iterator

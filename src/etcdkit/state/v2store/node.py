@@ -12,8 +12,6 @@ JSON of a snapshot replaces them.
 Upstream: server/etcdserver/api/v2store/node.go.
 """
 
-from __future__ import annotations
-
 from operator import attrgetter
 from typing import Final
 

@@ -14,8 +14,6 @@ joins later gets a snapshot instead of this entry.
 Upstream: server/etcdserver/apply_v2.go.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.varint import encode_varint

@@ -5,8 +5,6 @@ They are statistics: reads count too, so they differ between members, and no dec
 Upstream: server/etcdserver/api/v2store/stats.go.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields
 from typing import Final
 

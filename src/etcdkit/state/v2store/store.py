@@ -16,8 +16,6 @@ This file reads and changes the tree; the JSON is in `codec`, the requests of th
 Upstream: server/etcdserver/api/v2store/store.go.
 """
 
-from __future__ import annotations
-
 import heapq
 import posixpath
 import weakref

@@ -5,8 +5,6 @@ etcd 3.6 refuses to start with such content. Empty directories do not count.
 Upstream: membership.IsMetaStoreOnly.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.state.v2store.moment import Moment

@@ -14,8 +14,6 @@ Rules
 Upstream: server/etcdserver/api/v2store/watcher_hub.go, watcher.go, event_history.go (scan).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Final
 

@@ -6,8 +6,6 @@ immediate one; only older changes are read back from the store.
 Upstream keeps the events of a slow watcher in its victim batch instead, once per watcher.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Lists of changes, in the order of their revisions: cuts them into parts, and finds the changes of a key or range."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from operator import attrgetter

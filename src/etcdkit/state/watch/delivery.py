@@ -12,8 +12,6 @@ The header of a response with events has a revision up to which the watcher then
 after it. That is the current revision only once the watcher has caught up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final
 

@@ -12,8 +12,6 @@ revision earlier; it is left out if it was compacted.
 Upstream: mvccpb.Event, sendFragments.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from io import BytesIO
 from typing import Final, Protocol

@@ -1,7 +1,5 @@
 """Watchers whose start revision does not exist yet, by that revision."""
 
-from __future__ import annotations
-
 from sortedcontainers import SortedDict
 
 from etcdkit.state.watch.watcher import FUTURE, GONE, Watcher

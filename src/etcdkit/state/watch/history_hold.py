@@ -10,8 +10,6 @@ its own client is slow, or the store nears its quota: clients that barely read c
 whose time is over loses its hold alone, and so leaves the memory to the others.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final

@@ -11,8 +11,6 @@ Previous values lie anywhere in the file, so each may cost several disk reads. T
 so watchers keep up. But on a saturated disk, a batch takes seconds, and heartbeats stop. So a step has a time limit.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable
 from operator import attrgetter

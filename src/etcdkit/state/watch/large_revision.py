@@ -8,8 +8,6 @@ watchers can ask for that much memory. The others share a limit; a group that ex
 pass, and their watchers are unsynced until then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from typing import Final
 

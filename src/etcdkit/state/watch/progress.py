@@ -8,8 +8,6 @@ A progress response is written after all events at or below its revision, never 
 Upstream: serverWatchStream.sendLoop, watchStream.RequestProgressAll.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.rng import Random

@@ -17,8 +17,6 @@ Rules
   * Depth is bounded by 1.44 log2(n): the recursion below is safe.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from typing import Final
 

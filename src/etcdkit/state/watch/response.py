@@ -10,8 +10,6 @@ are written to a stream; until then the body exists once.
 Zero fields are left out, as in proto3: watcher 0 has an empty id field.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 from typing import Final

@@ -5,8 +5,6 @@ would need a pass for each megabyte. The responses use the memory of a pass, so 
 Any of them may be dropped at any time: its watcher then takes part in another pass.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdkit.state.watch.event import Unit

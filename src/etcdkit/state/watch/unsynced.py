@@ -21,8 +21,6 @@ Nothing is read above `Delivery.revision`: newer changes come with the next noti
 Upstream: watchableStore.syncWatchers, syncVictimsLoop (512 watchers and 1,000 revisions a round).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress

@@ -24,8 +24,6 @@ current revision.
 Upstream: mvcc/watchable_store.go, v3rpc/watch.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final
 

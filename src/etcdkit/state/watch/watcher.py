@@ -13,8 +13,6 @@ stream's `cursor`, and nothing after it. So a slow client costs one number, not 
 Upstream: mvcc.watcher, mvcc.watchStream; its "victims" are our slow streams.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.state.watch.response import Item, encode_id_field

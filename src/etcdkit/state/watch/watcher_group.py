@@ -8,8 +8,6 @@ One response body is made per watched range and variant, and all watchers of a b
 their id fields by length (`runs`), so that all messages of a run have the same size.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

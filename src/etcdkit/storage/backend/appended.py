@@ -4,8 +4,6 @@ To copy a million tombstones into the write buffer would stop the event loop for
 their parts stay beside the buffer. A later delete of such a record is in the buffer, and wins.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from typing import Final
 

@@ -16,8 +16,6 @@ Not thread-safe: only the event loop's thread calls it. It does not use asyncio;
 poll() has something new to do.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Generator
 from functools import partial

@@ -16,8 +16,6 @@ Rules
   * LMDB reads none of these bytes, so an interrupted write harms nothing. The next open completes it.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 from pathlib import Path

@@ -4,8 +4,6 @@ The backend and the simulator both implement them, and mypy checks that. They ar
 mypyc would accept only one of the two if its parameter had a class as its type.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path

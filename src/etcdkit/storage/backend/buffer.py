@@ -3,8 +3,6 @@
 The live buffer takes writes. A frozen buffer is immutable and is being committed to LMDB.
 """
 
-from __future__ import annotations
-
 from typing import NoReturn
 
 from etcdkit.base.invariant import StorageError

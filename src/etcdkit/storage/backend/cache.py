@@ -10,8 +10,6 @@ Two dicts need less time than an LRU list: a hit costs one look-up. A value that
 is dropped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Chunks of items: the loops that run for each record of a scan. They are compiled."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from time import perf_counter
 from typing import Any, Final

@@ -12,8 +12,6 @@ So `Backend.poll` must run in every turn, and commits keep up only if a turn's w
 that waits for a commit must ask for it with `commit_soon`, because small changes wait for each other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from typing import Any, Final

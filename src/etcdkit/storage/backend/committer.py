@@ -8,8 +8,6 @@ Rules
   * The map cannot grow under a view. While it waits, callers delay new views; before it is full, apply pauses.
 """
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from typing import Final

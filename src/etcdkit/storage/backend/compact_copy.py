@@ -7,8 +7,6 @@ LMDB copies pages without checking them, so a copy would carry corruption along.
     page heads  have valid flags and bounds. Only the next write to that page would rely on them.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 from collections.abc import Generator, Iterator

@@ -1,7 +1,5 @@
 """The error for a store whose files do not hold what was written."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 from typing import Final

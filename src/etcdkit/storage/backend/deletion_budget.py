@@ -8,8 +8,6 @@ Old revisions lie on most pages, so without a budget a compaction can double the
 compaction takes up to about 200 commits, and waits for snapshots and hashes as storage/maintenance_rules.py says.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Generator
 from itertools import islice

@@ -3,8 +3,6 @@
 LMDB reports a short write as `Input/output error`, which sounds like a broken disk.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.base.disk.space import NO_SPACE_TEXT, is_full

@@ -5,8 +5,6 @@ between members by design are left out (schema.meta.NOT_HASHED). The time grows 
 over a view of the backend.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 
 import google_crc32c

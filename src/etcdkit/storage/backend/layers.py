@@ -11,8 +11,6 @@ Rules
 When to freeze and commit is decided in `committer`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from time import perf_counter
 from typing import Any, Final, NoReturn

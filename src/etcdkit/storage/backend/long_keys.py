@@ -9,8 +9,6 @@ sort like their keys: to list such a bucket, all of it is read and sorted. Only 
 schema.buckets.WITH_LONG_KEYS.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import Final
 

@@ -5,8 +5,6 @@ quota, made smaller if it does not fit, and made larger when the file comes near
 file: other members may have a larger one.
 """
 
-from __future__ import annotations
-
 import mmap
 from typing import Final
 

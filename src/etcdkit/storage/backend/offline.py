@@ -4,8 +4,6 @@ Defragmentation takes the same steps as the online one (`defragment_job`), witho
 the next store version. After a crash at any moment either the old or the new one is current.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass

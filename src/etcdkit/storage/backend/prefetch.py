@@ -19,8 +19,6 @@ three times the CPU time, which shows only on a fast disk, and the event loop st
 defragmentation and offline commands have a map of their own, which keeps read-ahead. So does a member on macOS.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from itertools import islice
 from time import perf_counter

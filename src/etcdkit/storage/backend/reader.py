@@ -4,8 +4,6 @@ It sees the latest commit at the time of its creation, and pins the pages of tha
 returns only verified results, and raises StoreDamaged otherwise (see verifier.py).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Generator, Iterable, Iterator
 from typing import Any, Final

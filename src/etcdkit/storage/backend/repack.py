@@ -11,8 +11,6 @@ needs no stored counter, and no work for each write. It lags during a compaction
 checksums: the pages of other buckets count as full.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

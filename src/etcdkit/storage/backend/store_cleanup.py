@@ -1,7 +1,5 @@
 """Cleanup of replaced store versions: each is closed, which frees its space, once no read transaction uses it."""
 
-from __future__ import annotations
-
 import os
 import threading
 from contextlib import suppress

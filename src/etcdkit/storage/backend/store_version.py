@@ -9,8 +9,6 @@ version beside the current one, syncs it, and renames it over that. So a crash l
 open removes the unfinished ones. If `db` is a symbolic link, all this happens beside its target.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 A crash of the member alone proves nothing: it may have another cause, on all members at once.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable

@@ -4,8 +4,6 @@ It has a read transaction of its own, and the writes that were not committed yet
 until the view is closed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdkit.storage.backend.buffer import Table, items_between

@@ -7,8 +7,6 @@ the loop thread fills the transaction while this thread waits: the two never use
   * If a task fails (LMDB or the system), take_result raises StorageError.
 """
 
-from __future__ import annotations
-
 import errno
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A write transaction of LMDB that takes buckets and real keys, and keeps the checksums up to date."""
 
-from __future__ import annotations
-
 from operator import itemgetter
 from time import perf_counter
 from typing import Any

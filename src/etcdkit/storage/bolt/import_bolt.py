@@ -7,8 +7,6 @@ Rules
   * An unknown bucket is refused: dropping it would lose data and change the result of Hash.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import chain, filterfalse
 from operator import itemgetter

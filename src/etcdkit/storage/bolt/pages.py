@@ -11,8 +11,6 @@ All numbers are little-endian. Pages 0 and 1 are metas; the valid one with the h
 have no checksum, so the reader checks everything else; a BoltError says what is wrong, and where.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import Final
 

@@ -4,8 +4,6 @@ Damage raises BoltError (trees.py). The reader takes a shared lock: a running et
 must not be read.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 from collections.abc import Iterator

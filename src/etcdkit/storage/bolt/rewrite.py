@@ -8,8 +8,6 @@ Items are copied page by page, so memory does not grow with the file. The new fi
 its final name.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -5,8 +5,6 @@ a hole, its keys must lie between those of its parent, and each item must have t
 is a gap. A changed byte within an item is often not noticed.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

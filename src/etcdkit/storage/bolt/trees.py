@@ -7,8 +7,6 @@ Rules
   * The file is read with pread, not mapped: a truncated file or a bad sector is then an error and not a SIGBUS.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from struct import unpack_from

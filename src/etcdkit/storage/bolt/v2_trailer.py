@@ -11,8 +11,6 @@ A trailer without JSON says that the member has v2 keys or users, and has withhe
 Only a file that ends with its SHA-256 has a trailer. A database that was made of a snapshot may still have the bytes.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 from pathlib import Path

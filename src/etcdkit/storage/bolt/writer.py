@@ -15,8 +15,6 @@ Rules
   * There is no freelist: etcd opens with NoFreelistSync, and this file has no free pages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from struct import pack
 from typing import BinaryIO

@@ -4,8 +4,6 @@ A bucket is a small int, so that the write buffer can be a tuple of dicts. The n
 names, as bbolt does: Hash and export need the buckets in this order. Only the names are stored on disk.
 """
 
-from __future__ import annotations
-
 from typing import Final, NewType
 
 Bucket = NewType("Bucket", int)

@@ -9,8 +9,6 @@ finishedCompactRev     revision key: a compaction was finished
 revisionRaisedAt       when the first start after a restore raised the revision; u64 big-endian; etcd ignores it
 """
 
-from __future__ import annotations
-
 import json
 from typing import TYPE_CHECKING, Any, Final
 

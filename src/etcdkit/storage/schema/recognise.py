@@ -1,7 +1,5 @@
 """Tells valid records from damaged ones, and to which bucket a record belongs when nothing else says it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from google.protobuf.message import DecodeError

@@ -7,8 +7,6 @@ members_removed   member id, lower hex -> "removed"
 cluster           clusterVersion -> text like 3.5.0; downgrade -> JSON
 """
 
-from __future__ import annotations
-
 import json
 from typing import Final
 

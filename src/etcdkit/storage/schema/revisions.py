@@ -3,8 +3,6 @@
 main revision, u64 big-endian | "_" | sub revision, u64 big-endian | "t" if it is a tombstone
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import Final
 

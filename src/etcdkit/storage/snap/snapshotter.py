@@ -12,8 +12,6 @@ Rules
 Upstream: server/etcdserver/api/snap.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re

@@ -7,8 +7,6 @@ The directory may be a mount point, or lie in a folder that the member cannot wr
 it, under a spare's name. A directory without segments counts as no log.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from contextlib import ExitStack, suppress

@@ -9,8 +9,6 @@ Every put passes through here, so `encode` joins bytes and creates no object per
 Upstream: WAL.Save and WAL.cut in server/wal/wal.go, raft.MustSync.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 

@@ -3,8 +3,6 @@
 It is not a memory map: there, a bad sector would kill the process instead of raising an error.
 """
 
-from __future__ import annotations
-
 import os
 import weakref
 from collections.abc import Iterator

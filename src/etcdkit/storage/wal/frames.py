@@ -20,8 +20,6 @@ Limits
     kill. So if a power failure loses only the middle of a record of 1 MB, one start in 500 is refused.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from typing import Final, NamedTuple

@@ -9,8 +9,6 @@ segment may have a smaller index than the one before. Files with other names (`0
 Upstream: server/wal/util.go.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from typing import NamedTuple

@@ -5,8 +5,6 @@
 Upstream: WAL.ReadAll, ValidSnapshotEntries and Repair in server/wal.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Callable, Iterable, Iterator

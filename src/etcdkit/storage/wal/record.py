@@ -19,8 +19,6 @@ power failure interrupted from one that was synced (see `frames`):
 Upstream: server/wal/encoder.go, server/wal/walpb.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from google.protobuf.message import DecodeError

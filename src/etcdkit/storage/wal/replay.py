@@ -20,8 +20,6 @@ member may have taken later ones since.
 Upstream: WAL.ReadAll in server/wal/wal.go, which checks only the metadata and for missing entries.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.storage.wal.file_bytes import Readable
 from etcdkit.storage.wal.record import (

@@ -15,8 +15,6 @@ The file is read in pieces. A length from it is checked before anything is alloc
 Upstream: server/wal/decoder.go, which treats every wrong checksum with a sector of zeros as torn.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from typing import Final

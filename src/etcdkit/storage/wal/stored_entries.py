@@ -7,8 +7,6 @@ So a member that runs within a memory limit also starts within it. Each use cost
 memory map would avoid that, but a bad sector would then kill the process, also during a recovery.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, overload

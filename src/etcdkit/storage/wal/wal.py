@@ -20,8 +20,6 @@ the disk thread, or to the loop's while that is idle. They share only the batche
 Upstream: server/wal.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

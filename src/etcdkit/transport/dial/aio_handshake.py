@@ -1,7 +1,5 @@
 """The client's TLS handshake in an event loop. The rules are those of `handshake`."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable, Sequence

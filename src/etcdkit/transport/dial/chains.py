@@ -1,7 +1,5 @@
 """The certificate chains of a finished handshake, and the rules for them that Go has beyond OpenSSL's."""
 
-from __future__ import annotations
-
 import re
 import ssl
 from collections.abc import Iterable, Sequence

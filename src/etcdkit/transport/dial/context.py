@@ -17,8 +17,6 @@ In these cases OpenSSL's rule holds, so upstream members and clients may judge a
 Clients never resume a session, so the server's chain is verified in each handshake.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable, Sequence
 from typing import Any, Final

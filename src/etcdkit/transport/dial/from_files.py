@@ -3,8 +3,6 @@
 Threads share it without a lock, which a fork could leave taken. At worst, two of them make the same value.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 

@@ -8,8 +8,6 @@ Rules
   * OpenSSL tries only one of several CAs with the same name, so the server is dialled again for each of the others.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Callable, Generator, Iterator, Sequence

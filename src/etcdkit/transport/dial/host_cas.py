@@ -6,8 +6,6 @@ the operator has added to the host, and trust one that was removed. So on Linux 
 Upstream: Go's crypto/x509/root_linux.go.
 """
 
-from __future__ import annotations
-
 import os
 import ssl
 import sys

@@ -5,8 +5,6 @@ threads its look-ups would queue up, and those of other names and the end of the
 each name has at most one look-up at a time, on a daemon thread of its own.
 """
 
-from __future__ import annotations
-
 import _thread
 import os
 import socket

@@ -5,8 +5,6 @@ host names      the certificate's DNS names; `*` matches exactly one label, the 
 addresses       compared by value, not as text
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Mapping

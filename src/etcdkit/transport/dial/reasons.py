@@ -1,7 +1,5 @@
 """Why a connection or its TLS handshake has failed, in Go's words."""
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

@@ -12,8 +12,6 @@ Rules
   * There is no lock, as in `from_files`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import ssl

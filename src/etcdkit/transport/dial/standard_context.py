@@ -4,8 +4,6 @@ truststore replaces `ssl.SSLContext` with a wrapper that adds the system's CAs, 
 eventlet and gevent are kept: they change only how a socket waits.
 """
 
-from __future__ import annotations
-
 import _ssl
 import ssl
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Waits for a non-blocking socket in a generator, so that one thread can make several connections side by side."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Generator
 from selectors import EVENT_READ, EVENT_WRITE

@@ -19,8 +19,6 @@ have arrived; while `calls` is short, so does one above 256 bytes. It waits unti
 quorum. While the v2 API accepts writes, all its requests use `uploads`, also those without a user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Final
 

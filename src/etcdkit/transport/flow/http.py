@@ -4,8 +4,6 @@ A large body is read only after a grant, which is held until the response begins
 in the state of its scope, and charges its responses to the `accounts`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 

@@ -50,8 +50,6 @@ wait behind all its large ones. A call that waits must hold nothing of the same 
 other.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable
 from typing import Final

@@ -23,8 +23,6 @@ transactions that each return another value of 1.5 MiB; one of 256 MiB for about
 with the same large value share its memory.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.host.memory_plan import CHILD_BYTES, STANDBY_BYTES, MemoryPlan

@@ -4,8 +4,6 @@ It alternates between two choices. The lightest item is the one whose connection
 modest client does not wait behind a flood. The oldest item makes sure that none starves.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from heapq import heapify, heappop, heappush
 

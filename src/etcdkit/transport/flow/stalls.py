@@ -6,8 +6,6 @@ A stream counts as stalled only after it has held memory for some seconds. So hu
 the calls of new connections by minutes, if those calls are as large as theirs.
 """
 
-from __future__ import annotations
-
 from operator import itemgetter
 from typing import Final, Protocol
 

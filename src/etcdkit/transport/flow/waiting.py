@@ -1,7 +1,5 @@
 """Claims for coroutines."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.transport.flow.pool import Account, Claim

@@ -3,8 +3,6 @@
 Only light modules are imported here: a command line tool that needs `blocking` must not pay for the server or asyncio.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from etcdkit.transport.grpc.call import Call, StreamHandler

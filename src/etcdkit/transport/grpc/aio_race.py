@@ -1,7 +1,5 @@
 """Runs attempts to connect side by side, as tasks, and keeps the first that succeeds. See `race`."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 

@@ -19,8 +19,6 @@ Rules
   * Must not import asyncio, uvloop or anything that does.
 """
 
-from __future__ import annotations
-
 import _socket
 import socket
 import sys

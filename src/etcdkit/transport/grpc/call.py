@@ -12,8 +12,6 @@ Rules
   * The transport never calls a handler while that handler is inside a call into the transport.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:

@@ -15,8 +15,6 @@ Rules
   * With `keepalive`, the server is pinged while calls are open, and one that does not answer counts as lost.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator

@@ -3,8 +3,6 @@
 Keep its imports light: command line tools load it at every start.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from math import ceil

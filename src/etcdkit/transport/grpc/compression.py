@@ -3,8 +3,6 @@
 The error texts are those of Go's gzip package, because clients see them.
 """
 
-from __future__ import annotations
-
 import zlib
 from typing import Final
 

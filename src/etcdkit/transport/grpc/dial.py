@@ -1,7 +1,5 @@
 """The steps of one attempt to connect, on a socket that does not block. `race` runs them."""
 
-from __future__ import annotations
-
 import errno
 import socket
 import sys

@@ -11,8 +11,6 @@ Rules
 Upstream: grpc-go, keepalive.ClientParameters.
 """
 
-from __future__ import annotations
-
 from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@ The next attempt starts if one has failed, or if the last one has run for the st
 `aio_race` is the same for asyncio.
 """
 
-from __future__ import annotations
-
 import selectors
 from collections import deque
 from collections.abc import Callable, Generator, Iterator

@@ -3,8 +3,6 @@
 Taken from a running etcd 3.5.1, frame by frame; tests/unit/transport/test_server.py checks them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, INTERNAL, RESOURCE_EXHAUSTED, UNIMPLEMENTED, UNKNOWN

@@ -12,8 +12,6 @@ Rules
     after a GOAWAY report Unknown, and etcdctl's watch gives up; after status 14 they try another member.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from time import monotonic
 from typing import TYPE_CHECKING, Final

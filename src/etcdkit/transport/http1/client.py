@@ -1,7 +1,5 @@
 """What coroutines need to use a `ClientConnection`: a response to wait for, and a pool of idle connections."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict, deque
 from collections.abc import Callable

@@ -8,8 +8,6 @@ Raft's streams and posts use it (`peer.client`), the v2 proxy, and all single re
 One request at a time. A connection whose request was abandoned is closed, never reused.
 """
 
-from __future__ import annotations
-
 import asyncio
 from math import inf
 from typing import Protocol

@@ -1,7 +1,5 @@
 """A deadline that moves with each request. Starting and cancelling a timer each time would cost much more."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

@@ -13,8 +13,6 @@ Only requests with `Connection: keep-alive` reuse connections, those in `idle`. 
 server may be closing such a connection.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from collections.abc import Callable, Mapping

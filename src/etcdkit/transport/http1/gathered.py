@@ -1,7 +1,5 @@
 """The output of an HTTP/1.1 connection: one write in each turn of the loop."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 # Responses are gathered up to this size before they are written.

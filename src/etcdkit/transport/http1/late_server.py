@@ -5,8 +5,6 @@
 Its modules are a third of all that a member imports, and many members never see an HTTP/1.1 request.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import cast

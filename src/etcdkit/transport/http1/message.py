@@ -7,8 +7,6 @@
 `http1.client_connection` uses it. httptools would keep any amount, so the parser limits what an answer may cost.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Final
 

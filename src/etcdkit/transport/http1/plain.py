@@ -12,8 +12,6 @@ uvicorn and Starlette would take most of a v2 request's time. The price is this 
 unambiguous requests. Streams, browsers' requests and all requests under v2 authentication are not plain.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What all HTTP/1.1 clients share: the head of a request, and a whole response. It needs no library (for etcdctl)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@
 curl and Node's clients send bytes outside ASCII unescaped. A `#` does not begin a fragment: clients never send those.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

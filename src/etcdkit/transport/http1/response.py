@@ -7,8 +7,6 @@
 uvicorn's object for the request (`cycle`) still reads the body and handles failures, so its flags are kept current.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import lru_cache

@@ -24,8 +24,6 @@ uvicorn's other protocol, on h11, is not used: its patterns take quadratic time 
 16 KB, blanks and a NUL, blocked the loop for seconds.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

@@ -4,8 +4,6 @@ It stays one frame, because simple clients do not join fragments. No other frame
 input, which may need a pong or a close frame, waits for the last part, and so does a shutdown.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any, Final

@@ -11,8 +11,6 @@ is a second code path, so the tests of the transport, the client's campaign and 
 ETCDKIT_HTTP2=h2 or nghttp2 forces one.
 """
 
-from __future__ import annotations
-
 import os
 from importlib import import_module
 from typing import Final

@@ -1,7 +1,5 @@
 """The client side of HTTP/2, in the implementation that `choice` selects. `client_interface` describes it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from functools import partial

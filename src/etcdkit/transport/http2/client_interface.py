@@ -3,8 +3,6 @@
 Neither does I/O. A session gets the received bytes, and writes to any object with the methods of an asyncio transport.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 

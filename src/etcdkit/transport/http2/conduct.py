@@ -4,8 +4,6 @@ Both implementations of HTTP/2 report here, and end the connection with ENHANCE_
 Nothing here runs for a regular call. The sessions count what they send, and pass that along.
 """
 
-from __future__ import annotations
-
 from time import monotonic
 from typing import Final
 

@@ -3,8 +3,6 @@
 The choice is made once, because the methods of one implementation do not work with the sessions of the other.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Final
 

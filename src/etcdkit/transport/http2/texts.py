@@ -1,7 +1,5 @@
 """Texts that both implementations of HTTP/2 write in the same way."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

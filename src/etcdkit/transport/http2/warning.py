@@ -1,7 +1,5 @@
 """Tells the operator when a server runs on h2, which is meant for tests and development."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.base.log import log_warn

@@ -9,8 +9,6 @@ Rules
     being closed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Final

@@ -14,8 +14,6 @@ Rules
     unread bytes would cause a TCP reset, which could overtake the answer.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from http import HTTPStatus

@@ -4,8 +4,6 @@ Peers are named by their ids. Snapshots in flight and finished are counted on bo
 the reader takes them for its histograms.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict, deque
 from typing import Final

@@ -4,8 +4,6 @@ A peer is down if all its streams are closed, in both directions, and each of it
 proxy in front of a peer restarts, the streams that the peer has dialled stay open. A timeout proves nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -8,8 +8,6 @@ is checked first, and memory is used only for bytes that have arrived, never res
 Upstream: rafthttp/message_codec.go.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import Final
 

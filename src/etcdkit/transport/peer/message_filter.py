@@ -8,8 +8,6 @@ raft trusts its peers: entries with gaps, or a message that claims to come from 
 Upstream: etcdserver.EtcdServer.Process.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Final, NamedTuple
 

@@ -11,8 +11,6 @@ anew. The addresses are always those of the two ends.
 Numbers are big-endian. Upstream: rafthttp/msgappv2_codec.go.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from google.protobuf.message import DecodeError

@@ -17,8 +17,6 @@ are posted one by one.
 Upstream: rafthttp/transport.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -12,8 +12,6 @@ stream, but accepts any message on both.
 Upstream: rafthttp/peer.go, remote.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdkit.base.ids import format_id

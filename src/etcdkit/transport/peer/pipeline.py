@@ -6,8 +6,6 @@ The order between posts is not kept: raft does not need it.
 Upstream: rafthttp/pipeline.go.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

@@ -5,8 +5,6 @@ Leases and elections depend on clocks of equal speed: a difference of more than 
 Upstream: rafthttp/probing_status.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -4,8 +4,6 @@ All calls come on the event loop. A message given to `receive` has passed the tr
 member, is addressed to this one and of a type that is sent over the network, and its sender was not removed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """What the handlers of one peer port share: the totals of their uploads, and the counters by sender."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.transport.peer.network import PeerNetwork

@@ -7,8 +7,6 @@
 Upstream: rafthttp/http.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

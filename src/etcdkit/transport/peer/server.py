@@ -8,8 +8,6 @@ method, version, cluster; for streams also path, removed, known, and whether the
 Upstream: rafthttp/http.go.
 """
 
-from __future__ import annotations
-
 import time
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Settings of the peer transport: this member's identity for other members, and all timeouts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -13,8 +13,6 @@ Rules
 Upstream: snap.Snapshotter.SaveDBFrom.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

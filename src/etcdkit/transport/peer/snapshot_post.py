@@ -14,8 +14,6 @@ its size. raft and the owner of the database get the result exactly once.
 Upstream: rafthttp/snapshot_sender.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from typing import Final, Protocol

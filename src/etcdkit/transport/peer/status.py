@@ -1,7 +1,5 @@
 """Peer status: whether a peer is reachable, and since when. All its connections update it; changes are logged."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 

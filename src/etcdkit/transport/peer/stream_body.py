@@ -1,7 +1,5 @@
 """The body of a stream from a peer: decodes its frames as they arrive, and passes the messages on."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.raft.constants import MSG_APP

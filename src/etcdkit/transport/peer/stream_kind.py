@@ -1,7 +1,5 @@
 """The two kinds of streams between members, with their names, paths and codecs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

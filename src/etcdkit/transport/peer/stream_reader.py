@@ -8,8 +8,6 @@ peer does not know this member yet, has another version, or is being replaced.
 Upstream: rafthttp/stream.go, streamReader.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -10,8 +10,6 @@ Rules
 Upstream: rafthttp/stream.go, streamWriter.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Protocol

@@ -1,7 +1,5 @@
 """The URLs of one peer, and which one to use: the one that last worked; after a failure the next one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 

@@ -4,8 +4,6 @@ A peer's version must not be below the oldest cluster version that this member s
 the oldest that the peer supports. Upstream: rafthttp/util.go.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

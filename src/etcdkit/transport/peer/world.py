@@ -1,7 +1,5 @@
 """The context that all parts of the peer transport share: identity, loop, log, and the way to open connections."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -9,8 +9,6 @@
 DNS lookups run on a thread, because they may take seconds. Upstream: checkCertSAN and isHostInDNS in listener_tls.go.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 from collections.abc import Sequence

@@ -6,8 +6,6 @@ Only suites of TLS 1.2 can be selected, as in Go: the three of TLS 1.3 are alway
     named     only these; suites that common OpenSSL builds no longer contain are accepted without effect
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -5,8 +5,6 @@
 Allowed names and the list of revoked certificates also apply to the servers it connects to: see `credentials`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable

@@ -18,8 +18,6 @@ Rules
 change, and a refused client would get no alert.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Callable

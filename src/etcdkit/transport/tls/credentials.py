@@ -17,8 +17,6 @@ Rules
 etcd also re-reads certificates and keys, but keeps the CAs that it started with.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import logging

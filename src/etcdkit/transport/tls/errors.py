@@ -1,7 +1,5 @@
 """The error of the checks that follow a TLS handshake."""
 
-from __future__ import annotations
-
 import ssl
 
 

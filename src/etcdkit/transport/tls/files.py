@@ -4,8 +4,6 @@ Errors begin with Go's text, if Go has one, and name the file. `on_skipped` gets
 block beside intact ones.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -10,8 +10,6 @@ Rules
   * The deadline does not run while a connection waits.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict
 from typing import Final, Protocol

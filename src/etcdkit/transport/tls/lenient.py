@@ -8,8 +8,6 @@ A read and a write take 10 us more than with `ssl`, so only a port that meets su
 sessions.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import ssl
 from collections.abc import Callable

@@ -4,8 +4,6 @@ pyOpenSSL removes old functions over time, and `lenient` calls most of them only
 check, a port would change to it and then refuse all clients.
 """
 
-from __future__ import annotations
-
 import datetime
 import functools
 import ssl

@@ -9,8 +9,6 @@ Rules
   * Expiry ends no connection: nobody has decided that its client must lose access.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

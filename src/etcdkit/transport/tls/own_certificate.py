@@ -1,7 +1,5 @@
 """Finds out why a member's own certificate would be refused, by a handshake in memory, and what cures that."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Sequence
 from itertools import pairwise

@@ -7,8 +7,6 @@ A file may have several lists. CAs may use the same serial numbers, so if it has
 only those count. Otherwise all lists count for a client, as in etcd, and none for a server.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 from typing import Final, NamedTuple

@@ -16,8 +16,6 @@ end; etcd's clients see a TLS alert if the name is not allowed. For resumed sess
 Upstream: client/pkg/transport, listener_tls.go and listener.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re

@@ -12,8 +12,6 @@ A session resumes only in the context that made it; with another one the client 
 A handshake that our checks refuse has a valid session, too: OpenSSL issues the ticket before they run.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import ssl

@@ -1,7 +1,5 @@
 """TLS flags of one side, client port or peer port. Upstream: transport.TLSInfo."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Small archives for tests: a history of keys, and the records beside it."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping, Sequence
 from pathlib import Path

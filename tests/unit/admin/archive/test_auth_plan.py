@@ -1,7 +1,5 @@
 """Which full archive gives a revision its users and roles, and when none does."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.admin.archive.auth_plan import plan_with_auth

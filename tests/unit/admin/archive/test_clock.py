@@ -1,7 +1,5 @@
 """`restore --at` after backups with a wrong clock: it chooses the right archive, or names the candidates."""
 
-from __future__ import annotations
-
 import os
 import time
 from datetime import UTC, datetime

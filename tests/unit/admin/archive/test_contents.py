@@ -1,7 +1,5 @@
 """The keys of an archive at any of its revisions."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

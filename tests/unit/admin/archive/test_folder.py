@@ -1,7 +1,5 @@
 """Names of archives."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.admin.archive.folder import Archive, archive_name, list_archives, parse_name

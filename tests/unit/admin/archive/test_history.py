@@ -1,7 +1,5 @@
 """Which archives lead to a revision."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

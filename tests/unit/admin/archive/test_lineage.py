@@ -1,7 +1,5 @@
 """Where a folder's archives show that the cluster was restored, emptied or replaced."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.admin.archive.folder import archive_name

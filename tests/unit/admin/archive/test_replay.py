@@ -1,7 +1,5 @@
 """Archives one after the other are one database."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

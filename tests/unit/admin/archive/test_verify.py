@@ -1,7 +1,5 @@
 """The deep check finds what a correct hash hides."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

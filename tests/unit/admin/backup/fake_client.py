@@ -1,7 +1,5 @@
 """A cluster for the tests of followers: it answers what it is told to."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """What a follower notes of access control if the member does not simply answer."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.admin.archive.auth_state import LOCKED_OUT

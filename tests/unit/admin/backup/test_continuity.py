@@ -1,7 +1,5 @@
 """A cluster continues the archives only if it has exactly their keys."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.admin.backup.continuity import PAGE_KEYS_MAX, find_break

@@ -1,7 +1,5 @@
 """A download ends with a complete file, or with an error and no file."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from contextlib import nullcontext

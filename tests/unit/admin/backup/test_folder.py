@@ -1,7 +1,5 @@
 """The folder of backups: names, the lock, what is removed."""
 
-from __future__ import annotations
-
 import os
 from contextlib import closing
 from pathlib import Path

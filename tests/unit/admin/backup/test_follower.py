@@ -1,7 +1,5 @@
 """What a follower makes of a watch: records, times, leases, and the end of what it can follow."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

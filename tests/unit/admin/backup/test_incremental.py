@@ -1,7 +1,5 @@
 """An incremental archive is complete even if the cluster fails meanwhile."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The metrics file, in the text format of Prometheus."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which archives are removed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

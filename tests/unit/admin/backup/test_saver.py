@@ -1,7 +1,5 @@
 """What a failed archive leaves behind; with members: tests/compat/storage/test_backup_real.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Times outlive a crash, until an archive has them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.admin.backup.times import Times

@@ -1,7 +1,5 @@
 """A member in the test's process, with the calls that its dashboard makes."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any

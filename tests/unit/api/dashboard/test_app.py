@@ -1,7 +1,5 @@
 """What the dashboard answers to whom, without a server around it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncGenerator
 from pathlib import Path

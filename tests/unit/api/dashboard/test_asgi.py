@@ -1,7 +1,5 @@
 """The dashboard before the other HTTP services of the client port: who gets it, and who may change something."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from etcdkit.api.dashboard.calls import asks_for_login
 from etcdkit.base.errors import AuthFailed, EtcdError, InvalidAuthToken, PermissionDenied, UserEmpty
 

@@ -1,7 +1,5 @@
 """Requests of other pages, of other programs, and under names that an attacker can choose."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.dashboard.guard import HEADER, Guard

@@ -1,7 +1,5 @@
 """Calls to the member itself and, over the peer port, to others. The token of the page's user goes along."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import aclosing, asynccontextmanager
 from pathlib import Path

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from etcdkit.api.dashboard.numbers import read_numbers, read_release
 
 TEXT = """# HELP etcd_mvcc_put_total Total

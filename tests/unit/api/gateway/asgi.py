@@ -1,7 +1,5 @@
 """A client of the gateway without a socket: what it sends, and what was sent to it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import MutableMapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The gateway on a whole member without listeners."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """From JSON to bytes: they are those that the protobuf library would write."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.gateway.decode import DecodeOptions, decode_base64, encode_steps

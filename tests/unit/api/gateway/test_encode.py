@@ -1,7 +1,5 @@
 """From bytes to JSON."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.gateway.encode import write_steps

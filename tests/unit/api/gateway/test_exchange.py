@@ -1,7 +1,5 @@
 """HTTP and WebSocket look the same to the gateway."""
 
-from __future__ import annotations
-
 import pytest
 from uvicorn.protocols.utils import ClientDisconnected
 

@@ -1,7 +1,5 @@
 """JSON with Go's texts. tests/compat/api/test_gateway_real.py holds many more against a real etcd."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.gateway.go_json import (

@@ -1,7 +1,5 @@
 """A large JSON response is encoded as fast as its client reads."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import tracemalloc

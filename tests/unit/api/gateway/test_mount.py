@@ -1,7 +1,5 @@
 """Where the gateway stands in the application."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdkit.api.gateway.mount import gateway_routes

@@ -1,7 +1,5 @@
 """Which headers of a request become metadata."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.gateway.origin import HttpOrigin

@@ -1,7 +1,5 @@
 """The table of paths."""
 
-from __future__ import annotations
-
 from etcdkit.api.gateway.paths import RPCS, find_rpc
 from etcdkit.api.ops.middleware import is_gateway_path
 

@@ -1,7 +1,5 @@
 """JSON values, one after the other, from a body in pieces."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """What JSON knows of messages."""
 
-from __future__ import annotations
-
 from etcdkit.api.gateway.schema import BYTES, MESSAGE, TEXT, schema_of
 from etcdkit.pb import rpc_pb2
 

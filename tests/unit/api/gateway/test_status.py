@@ -1,7 +1,5 @@
 """Refusals in JSON."""
 
-from __future__ import annotations
-
 from etcdkit.api.gateway.status import error_body, http_status, stream_error_body
 from etcdkit.base import errors
 from etcdkit.base.errors import EtcdError

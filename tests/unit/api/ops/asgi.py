@@ -1,7 +1,5 @@
 """Calling an ASGI application without a socket, and a member that is what a test wants it to be."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, MutableMapping, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Reads pprof files with protobuf's own decoder, by the field numbers of profile.proto."""
 
-from __future__ import annotations
-
 import gzip
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The operations endpoints, answer by answer. test_ops_real.py compares them with the real etcd's."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import sys

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.ops.host_name import host_name

@@ -1,7 +1,5 @@
 """What the peer port says of the member over HTTP."""
 
-from __future__ import annotations
-
 import json
 from datetime import datetime
 

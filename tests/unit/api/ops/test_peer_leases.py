@@ -1,7 +1,5 @@
 """/leases and /leases/internal. Statuses, texts and bytes are those of a running 3.5.1."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.ops.app import application

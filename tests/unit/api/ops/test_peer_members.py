@@ -1,7 +1,5 @@
 """Promotions, hashes and downgrades at the peer port. Statuses and texts are those of a running 3.5.1."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """/debug/pprof/ of a running member, by real requests: what is there, and that nothing is without the flag."""
 
-from __future__ import annotations
-
 import socket
 import time
 import urllib.error

@@ -1,7 +1,5 @@
 """What we write is read by protobuf's decoder."""
 
-from __future__ import annotations
-
 from etcdkit.api.ops.profile_file import ProfileFile, StackFrame
 from tests.unit.api.ops.pprof_reader import Sample, read_profile
 

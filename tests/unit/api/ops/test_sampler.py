@@ -1,7 +1,5 @@
 """A thread that works and one that waits, as the profile sees them."""
 
-from __future__ import annotations
-
 import threading
 
 from etcdkit.api.ops.sampler import DEPTH_MAX, Sampler, stack_of

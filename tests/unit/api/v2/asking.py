@@ -4,8 +4,6 @@ async with open_v2(tmp_path) as v2:
     reply = await v2.ask("PUT", "/v2/keys/a", b"value=x")
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

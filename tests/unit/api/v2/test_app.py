@@ -1,7 +1,5 @@
 """Requests and answers of the v2 API; tests/compat/v2/test_v2_keys_real.py compares them with the real etcd's."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

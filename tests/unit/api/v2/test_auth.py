@@ -1,7 +1,5 @@
 """Users and roles over HTTP; tests/compat/v2/test_v2_auth_real.py compares all answers with the real etcd's."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.support.event_loop import run

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from etcdkit.api.v2.exchange import message_response, method_refusal
 
 

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.v2.form import FORM_TYPE, FormError, parse_form

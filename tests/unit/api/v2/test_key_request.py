@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.v2.key_request import parse_key_request

@@ -1,7 +1,5 @@
 """Since when a member has had its leader."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

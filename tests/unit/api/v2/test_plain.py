@@ -1,7 +1,5 @@
 """Plain requests get what the application would answer, and those that it has to see are left to it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

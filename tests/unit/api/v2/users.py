@@ -1,7 +1,5 @@
 """Authentication of the v2 API turned on, with a user `root`."""
 
-from __future__ import annotations
-
 import base64
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """A running server with users, and unary calls that show a token."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path

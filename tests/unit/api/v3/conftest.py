@@ -1,7 +1,5 @@
 """The server of the tests of watches."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

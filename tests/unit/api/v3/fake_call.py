@@ -1,7 +1,5 @@
 """A streaming call without a transport: what a handler does to it is written down."""
 
-from __future__ import annotations
-
 
 class FakeCall:
     """Takes `room` messages before it says that it has enough."""

@@ -1,7 +1,5 @@
 """Stand-ins for the services and streams of calls within the process."""
 
-from __future__ import annotations
-
 from etcdkit.base.errors import NoLeader
 from etcdkit.transport.grpc.call import Call
 

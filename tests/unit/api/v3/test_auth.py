@@ -1,7 +1,5 @@
 """The Auth service on a running server. What each answer is, a real etcd tells: test_auth_real.py."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

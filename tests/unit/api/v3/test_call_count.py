@@ -1,7 +1,5 @@
 """Calls in process that are a client's are counted as those over a socket."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

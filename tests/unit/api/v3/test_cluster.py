@@ -1,7 +1,5 @@
 """The Cluster service: who belongs to it, and changes of that."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Calls and call ids: each call is answered once, with its own answer."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

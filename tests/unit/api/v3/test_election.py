@@ -1,7 +1,5 @@
 """The Election service on a whole member."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Headers spliced from kept bytes are the ones that protobuf encodes."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

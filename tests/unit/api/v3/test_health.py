@@ -1,7 +1,5 @@
 """The gRPC health service: this member serves as long as it listens."""
 
-from __future__ import annotations
-
 from etcdkit.api.v3.health import HealthApi
 from etcdkit.pb.health_pb2 import HealthCheckRequest, HealthCheckResponse
 from tests.unit.api.v3.fake_call import FakeCall

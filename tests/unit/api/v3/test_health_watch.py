@@ -1,7 +1,5 @@
 """A health watch has one request; whatever else its client sends costs nothing."""
 
-from __future__ import annotations
-
 from etcdkit.api.v3.health import HealthApi
 from etcdkit.base.errors import INTERNAL
 from tests.unit.api.v3.fake_call import FakeCall

@@ -1,7 +1,5 @@
 """The KV service on a running server: what is refused before it is proposed, and what comes back."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

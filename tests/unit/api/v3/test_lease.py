@@ -1,7 +1,5 @@
 """The unary half of the Lease service, on a running server."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Keep-alive calls: answers in order, what a missing lease says, and how calls end."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.api.v3.header import HeaderEncoder

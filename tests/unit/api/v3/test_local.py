@@ -1,7 +1,5 @@
 """Calls in process: a handler cannot tell them from those of the wire."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The Lock service on a whole member: who holds, who waits, whose lease died."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The Maintenance service, on a running server."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the API puts into the log for a request in an unusual encoding, and how such entries of 1.0.0 are read."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

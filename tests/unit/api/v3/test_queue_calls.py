@@ -1,7 +1,5 @@
 """The calls of locks and elections inside a member: answers and errors."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

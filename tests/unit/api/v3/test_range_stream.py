@@ -1,7 +1,5 @@
 """RangeStream: the next message is made when the one before has left; who may not read, or not any more, is told."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

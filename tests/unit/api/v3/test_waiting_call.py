@@ -1,7 +1,5 @@
 """Calls that may wait: a task each, which ends with the call."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Watch calls over a real store: requests, back-pressure, and how calls end. Then the same over a real connection."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref

@@ -1,7 +1,5 @@
 """What a watch call writes."""
 
-from __future__ import annotations
-
 from etcdkit.api.v3.watch_call import SHARED_BYTES_MIN, WatchCall
 from etcdkit.state.watch.response import Fanout
 from tests.unit.api.v3.fake_call import FakeCall

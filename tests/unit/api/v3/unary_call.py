@@ -1,7 +1,5 @@
 """A unary call without a transport, and the v3 API of a running server to give it to."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path

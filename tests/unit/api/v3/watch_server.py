@@ -1,7 +1,5 @@
 """The watch service on a real store, with a loop whose turns the test runs."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """PEM as people save it becomes the same strict PEM."""
 
-from __future__ import annotations
-
 import os
 import re
 import ssl

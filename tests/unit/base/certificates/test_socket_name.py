@@ -1,7 +1,5 @@
 """The name that the certificate of a socket bears."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.certificates.socket_name import certificate_name

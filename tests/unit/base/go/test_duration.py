@@ -1,7 +1,5 @@
 """Durations as Go writes them. The expected texts are what time.Duration.String and time.ParseDuration give."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

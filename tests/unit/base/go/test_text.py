@@ -1,7 +1,5 @@
 """Go's notations, checked on values whose Go form is known."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.go import duration

@@ -1,7 +1,5 @@
 """Whoever edits a compiled module and starts the old code gets one warning; etcdctl gives none."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Log lines: their shape, where they go, and what happens when nobody takes them."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import logging

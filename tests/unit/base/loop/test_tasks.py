@@ -1,7 +1,5 @@
 """The owner of tasks: it cancels them when it closes, and reports their errors."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -1,7 +1,5 @@
 """ETCDCTL_BEHAVE_AS, and the flags of etcd 3.6 and 3.7. Outputs: test_outputs_of_versions_real.py."""
 
-from __future__ import annotations
-
 import fcntl
 import io
 import socket

@@ -1,7 +1,5 @@
 """What a shell is told while its user types. tests/compat compares it with the real etcdctl and etcdutl."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.completion import find_choices, print_choices

@@ -1,7 +1,5 @@
 """The command `completion` of both programs."""
 
-from __future__ import annotations
-
 from etcdkit.cli.common.completion_command import SHELLS, completion_command
 
 

@@ -1,7 +1,5 @@
 """The completion scripts, where they work: bash at a terminal, with the tab key."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

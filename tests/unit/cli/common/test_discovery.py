@@ -1,7 +1,5 @@
 """Endpoints from SRV records, with a name server of the test's own."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.discovery import find_endpoints

@@ -1,7 +1,5 @@
 """pflag's syntax."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, STRINGS, CommandFlag, FlagError, FlagSet

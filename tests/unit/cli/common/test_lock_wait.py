@@ -1,7 +1,5 @@
 """Waiting for a database that another process has open."""
 
-from __future__ import annotations
-
 import fcntl
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An output that cannot be written ends the process; any other broken pipe is an error to handle."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

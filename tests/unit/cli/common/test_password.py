@@ -1,7 +1,5 @@
 """New passwords from a standard input that is no terminal. test_etcdctl_auth_real.py shows the rest."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

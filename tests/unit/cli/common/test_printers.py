@@ -1,7 +1,5 @@
 """Forms that a plain server does not make us print: alarms, oneofs, nested transactions, wrapped tables."""
 
-from __future__ import annotations
-
 import io
 import json
 import random

@@ -1,7 +1,5 @@
 """How words find a command."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.tree import UnknownCommand, find

@@ -1,7 +1,5 @@
 """The allocator's thresholds."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """What an operator reads when discovery failed. Against the real one: tests/compat/cluster/test_bootstrap_real.py."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

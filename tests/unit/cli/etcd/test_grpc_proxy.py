@@ -1,7 +1,5 @@
 """Flags of the gRPC proxy that contradict each other, and what they become."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.flags import FlagSet

@@ -1,7 +1,5 @@
 """The launcher: what a process gets from it."""
 
-from __future__ import annotations
-
 import json
 import os
 import select

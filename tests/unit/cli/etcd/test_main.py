@@ -1,7 +1,5 @@
 """The `etcd` command as a process: start, readiness, signals, exit codes."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

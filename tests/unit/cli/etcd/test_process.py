@@ -1,7 +1,5 @@
 """Scripts find the process by its name, and signals do to it what they do to Go's etcd."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import urllib.request

@@ -1,7 +1,5 @@
 """Words and flags before and behind `start`."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.etcd.proxy_command import run_proxy

@@ -1,7 +1,5 @@
 """Defaults of the sub-commands' flags; `test_tcp_gateway_real.py` compares the texts with the real program's."""
 
-from __future__ import annotations
-
 from etcdkit.cli.etcd.proxy_table import GATEWAY_FLAGS
 
 

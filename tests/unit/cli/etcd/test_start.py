@@ -1,7 +1,5 @@
 """Settings that a member is not started with: etcd's sentence, then one of ours that says how to put it right."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

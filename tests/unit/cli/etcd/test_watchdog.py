@@ -1,7 +1,5 @@
 """The watchdog reports pauses that no piece of work has reported, with their kind and their code."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

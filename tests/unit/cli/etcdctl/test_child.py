@@ -1,7 +1,5 @@
 """Commands that etcdctl runs: what they get, and how they fail."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

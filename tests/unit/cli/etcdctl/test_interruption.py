@@ -1,7 +1,5 @@
 """Signals that stop a block of code once, and never its clean-up."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """Typed lines: words, comparisons, operations."""
 
-from __future__ import annotations
-
 import io
 import os
 import pty

@@ -1,7 +1,5 @@
 """What a load measures. tests/unit/cli/etcdctl/command/test_check.py lets it run against a member."""
 
-from __future__ import annotations
-
 from collections import Counter
 from math import isnan
 

@@ -1,7 +1,5 @@
 """What a start of etcdctl costs: nothing is imported that the command does not need."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

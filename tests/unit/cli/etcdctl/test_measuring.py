@@ -1,7 +1,5 @@
 """A measurement shows its progress."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from typing import cast

@@ -1,7 +1,5 @@
 """The progress bar; the expected lines are those of the real etcdctl at a terminal of 80 columns."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """When the requests of a load start."""
 
-from __future__ import annotations
-
 from etcdkit.cli.etcdctl.schedule import Count, Pace
 
 

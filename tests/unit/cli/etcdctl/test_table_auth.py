@@ -1,7 +1,5 @@
 """Every command about authentication leads to a function that is there."""
 
-from __future__ import annotations
-
 from importlib import import_module
 
 import pytest

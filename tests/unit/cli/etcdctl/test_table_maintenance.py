@@ -1,7 +1,5 @@
 """What is our own needs a flag; without one, the commands are those of etcd."""
 
-from __future__ import annotations
-
 from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.table_maintenance import BACKUP_FLAGS, DEFRAG, SNAPSHOT
 

@@ -1,7 +1,5 @@
 """Answers of a member to a watch of v2 keys."""
 
-from __future__ import annotations
-
 CHANGE = {"action": "set", "node": {"key": "/x/y", "value": "v", "modifiedIndex": 7}}
 DIRECTORY = {"action": "create", "node": {"key": "/x/d", "dir": True, "modifiedIndex": 6}}
 CLEARED = {

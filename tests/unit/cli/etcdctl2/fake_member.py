@@ -1,7 +1,5 @@
 """A member that answers as a test has prepared, and a run of API 2's etcdctl against it, both in this process."""
 
-from __future__ import annotations
-
 import io
 import json
 import socket

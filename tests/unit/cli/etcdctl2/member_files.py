@@ -1,7 +1,5 @@
 """The data directory of a stopped member that has keys of both APIs, written without a server."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb import etcdserver_pb2, raft_internal_pb2, raft_pb2, rpc_pb2

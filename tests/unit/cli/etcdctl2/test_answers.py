@@ -1,7 +1,5 @@
 """JSON that is none is refused in Go's words."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings

@@ -1,7 +1,5 @@
 """Requests below /v2/auth."""
 
-from __future__ import annotations
-
 from math import inf
 
 import pytest

@@ -1,7 +1,5 @@
 """What of a member's files is in their copy."""
 
-from __future__ import annotations
-
 import resource
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Which member is asked, how often, and what is said when none answers."""
 
-from __future__ import annotations
-
 import socket
 from time import monotonic
 

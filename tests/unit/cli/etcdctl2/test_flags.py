@@ -1,7 +1,5 @@
 """Flags in Go's syntax, also behind the arguments."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.flags import FlagError

@@ -1,7 +1,5 @@
 """Help pages in etcdctl's layout."""
 
-from __future__ import annotations
-
 from etcdkit.cli.common.flags import BOOL, INT, STRING, CommandFlag
 from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl2.help import command_text, group_text

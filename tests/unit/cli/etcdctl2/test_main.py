@@ -1,7 +1,5 @@
 """How a command line of API 2 finds its command, its help or its error."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """Bytes that were typed come out as they went in."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys

@@ -1,7 +1,5 @@
 """The three forms in which answers about keys are printed."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with

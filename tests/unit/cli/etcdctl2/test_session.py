@@ -1,7 +1,5 @@
 """Where settings come from, and what happens before a command."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.cli.etcdctl2.fake_member import answer, etcdctl2, member_with

@@ -1,7 +1,5 @@
 """The commands of API 2."""
 
-from __future__ import annotations
-
 from importlib import import_module
 
 from etcdkit.cli.etcdctl2.table import COMMANDS

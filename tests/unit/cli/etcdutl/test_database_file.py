@@ -1,7 +1,5 @@
 """The file that scripts for Go's etcd copy is refused where our store has the data, and the right command is named."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

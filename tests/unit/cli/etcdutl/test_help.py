@@ -1,7 +1,5 @@
 """The layout of help pages; that it is cobra's: tests/compat/storage/test_etcdutl_real.py."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.exits import Exit

@@ -1,7 +1,5 @@
 """etcdutl's way from words to an exit code, and what its start costs."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

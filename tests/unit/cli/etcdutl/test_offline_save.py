@@ -1,7 +1,5 @@
 """`snapshot save --data-dir`: a file with its hash, or none at all."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

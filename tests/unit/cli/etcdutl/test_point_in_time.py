@@ -1,7 +1,5 @@
 """Times and folders on the command line; restores themselves: tests/compat/storage/test_point_in_time_real.py."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

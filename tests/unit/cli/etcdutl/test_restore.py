@@ -1,7 +1,5 @@
 """What the flags of a restore mean; texts and effects against the real one: test_etcdutl_real.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

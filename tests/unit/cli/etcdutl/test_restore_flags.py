@@ -1,7 +1,5 @@
 """The flags of a restore are the same in both tools, with the defaults of a member's start."""
 
-from __future__ import annotations
-
 from etcdkit.cli.etcdctl.table import ROOT as CTL_ROOT
 from etcdkit.cli.etcdutl.restore_flags import RESTORE_FLAGS
 from etcdkit.cli.etcdutl.table import ROOT

@@ -1,7 +1,5 @@
 """A session of etcdutl: the format is looked at when something is printed."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit

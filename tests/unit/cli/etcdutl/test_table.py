@@ -1,7 +1,5 @@
 """The table of commands: everything it names is there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from importlib import import_module
 

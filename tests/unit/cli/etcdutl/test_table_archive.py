@@ -1,7 +1,5 @@
 """The commands for archives stand beside those of etcdutl."""
 
-from __future__ import annotations
-
 from etcdkit.cli.etcdutl.table import ARCHIVE_COMMANDS, SNAPSHOT
 
 

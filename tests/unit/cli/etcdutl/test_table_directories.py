@@ -1,7 +1,5 @@
 """Every command for a data directory requires one, so that none works on the current folder by accident."""
 
-from __future__ import annotations
-
 from etcdkit.cli.etcdutl.table import DIRECTORY_COMMANDS
 
 

@@ -1,7 +1,5 @@
 """Values of Kubernetes as text. The bytes are made here by the rules of protobuf, field by field."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

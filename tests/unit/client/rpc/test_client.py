@@ -1,7 +1,5 @@
 """Both clients: which calls they make again, and when they ask for a token."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import aclosing

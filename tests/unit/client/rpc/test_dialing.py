@@ -1,7 +1,5 @@
 """Which endpoints are connected with TLS, and with which settings."""
 
-from __future__ import annotations
-
 import ssl
 
 from etcdkit.client.rpc.dialing import Dialing

@@ -1,7 +1,5 @@
 """What a connection that failed is called: Go's words, with the cause."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 

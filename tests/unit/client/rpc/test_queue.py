@@ -1,7 +1,5 @@
 """The queue behind locks and elections, on a whole member without listeners."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 from pathlib import Path

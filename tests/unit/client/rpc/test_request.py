@@ -1,7 +1,5 @@
 """Ranges, comparisons, endpoints and errors as the clients build them."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.errors import CANCELED, DEADLINE_EXCEEDED, UNAVAILABLE, Compacted, EtcdError

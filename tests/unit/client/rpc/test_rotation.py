@@ -1,7 +1,5 @@
 """Turns of endpoints."""
 
-from __future__ import annotations
-
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.health import Health
 from etcdkit.client.rpc.rotation import AVOID_SECONDS_FIRST, AVOID_SECONDS_MAX, Rotation

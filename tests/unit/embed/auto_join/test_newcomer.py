@@ -1,7 +1,5 @@
 """The decisions of --auto-join in virtual time: one situation in each test. The simulator's checks run all along."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import Counter

@@ -1,7 +1,5 @@
 """--auto-join at its edges: flags, files, and answers that are not those of a member."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 

@@ -1,7 +1,5 @@
 """Attempts to register with a discovery service: the delays between them."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.embed.discovery.attempts import Backoff

@@ -1,7 +1,5 @@
 """Discovery: registrations become a cluster, or a refusal."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

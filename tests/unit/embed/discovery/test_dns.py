@@ -1,7 +1,5 @@
 """Discovery by DNS, with a name server of the test's own on a real socket."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 from collections.abc import AsyncIterator

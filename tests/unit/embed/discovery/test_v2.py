@@ -1,7 +1,5 @@
 """Discovery through v2 keys, with a service that misbehaves. With a real one: test_bootstrap_real.py."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """Discovery through the v3 keys of one of our own members. With a real one: test_bootstrap_real.py."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from pathlib import Path

@@ -1,7 +1,5 @@
 """--auto-compaction-mode and --auto-compaction-retention."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.embed.settings.compaction_retention import CompactionRetention, read_compaction_retention

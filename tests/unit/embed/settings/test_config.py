@@ -1,7 +1,5 @@
 """Config: paths, and the defaults behind zeros."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Configuration files: formats and types of values. Refusals are compared with the real etcd in tests/compat."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

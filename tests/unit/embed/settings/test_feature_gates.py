@@ -1,7 +1,5 @@
 """`--feature-gates` from all three sources. The texts and exit codes of the refusals are those of etcd 3.6.17."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 

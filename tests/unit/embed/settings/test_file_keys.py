@@ -1,7 +1,5 @@
 """Each key of a configuration file has its effect, is named in a warning, or stops the start."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The table of flags, the settings record and the documentation agree."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Command lines are read as Go's flag package reads them."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.go.text import read_integer

@@ -1,7 +1,5 @@
 """Flags that only hand a number on: one member with all of them set, and what its clients notice of each."""
 
-from __future__ import annotations
-
 import socket
 import struct
 import urllib.error

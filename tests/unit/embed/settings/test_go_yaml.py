@@ -1,7 +1,5 @@
 """Words without quotes, and the lines of mistakes. The right answers are those of sigs.k8s.io/yaml 1.2.0."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.embed.settings.go_yaml import load_document

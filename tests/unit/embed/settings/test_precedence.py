@@ -1,7 +1,5 @@
 """Merged settings: the cluster of a member for which only a name is given."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

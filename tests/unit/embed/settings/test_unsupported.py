@@ -1,7 +1,5 @@
 """What cannot be honoured is refused by name; nothing is taken and then silently not done."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

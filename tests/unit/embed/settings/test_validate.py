@@ -1,7 +1,5 @@
 """Checks of a Config that etcd 3.5.1 does not have yet, or makes at the start."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

@@ -1,7 +1,5 @@
 """ETCD_* variables: precedence, shadowing, unknown ones."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Who a member is going to be. Against real clusters: tests/compat/cluster/test_bootstrap_real.py."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import json

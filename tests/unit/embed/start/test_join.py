@@ -1,7 +1,5 @@
 """What is asked of a cluster before joining it. Against a real one: test_bootstrap_real.py."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """The gateway before real servers, some of which are gone."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Which endpoint gets the next connection."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

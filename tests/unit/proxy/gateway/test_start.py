@@ -1,7 +1,5 @@
 """Addresses that a gateway refuses to start with, and members that it refuses to forward to."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Two connections that are made one: nothing is lost, and a side that does not read holds the other one up."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, cast
 

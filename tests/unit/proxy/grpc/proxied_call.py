@@ -1,7 +1,5 @@
 """A client's call with one answer, as the proxy sees it."""
 
-from __future__ import annotations
-
 from etcdkit.transport.http2.server import UnaryMethod
 from tests.support.patience import until
 from tests.support.transport.by_hand import ByHand

@@ -1,7 +1,5 @@
 """A gRPC proxy in the test's event loop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A member made of functions, on a real socket; and the parts of a proxy before one or more of them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """What MemberList tells of registered proxies. Registration itself: `compat/proxy/test_grpc_proxy_real.py`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

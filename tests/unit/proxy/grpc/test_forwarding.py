@@ -1,7 +1,5 @@
 """Calls that only pass through."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.base.errors import NOT_FOUND, EtcdError

@@ -1,7 +1,5 @@
 """Health of the cluster and of the proxy, as HTTP tells it."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.base.errors import UNKNOWN, EtcdError, PermissionDenied

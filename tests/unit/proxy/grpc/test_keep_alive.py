@@ -1,7 +1,5 @@
 """Renewals of many clients over one stream."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.base.errors import UNAVAILABLE

@@ -1,7 +1,5 @@
 """Reads and writes of clients, with a cache and a namespace between them and the member."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Questions about leases that the proxy does not only pass on."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.client.rpc.method import LEASE_REVOKE, LEASE_TIME_TO_LIVE

@@ -1,7 +1,5 @@
 """Calls to members, some of which are gone."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

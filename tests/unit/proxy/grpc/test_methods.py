@@ -1,7 +1,5 @@
 """The proxy serves what a member serves."""
 
-from __future__ import annotations
-
 from typing import Any, Final, cast
 
 from etcdkit.client.rpc import method

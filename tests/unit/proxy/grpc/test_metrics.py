@@ -1,7 +1,5 @@
 """The proxy's own metrics; `compat/proxy/test_grpc_proxy_real.py` sees them move."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.proxy.grpc.metrics import ProxyMetrics

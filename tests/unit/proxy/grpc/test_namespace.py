@@ -1,7 +1,5 @@
 """Keys with and without their prefix."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.errors import TooManyOps

@@ -1,7 +1,5 @@
 """Answers are kept for a moment, and never longer than until a write."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.proxy.grpc.range_cache import ANSWER_BYTES_MAX, CACHE_SECONDS_MAX, ENTRIES_MAX, RangeCache

@@ -1,7 +1,5 @@
 """A whole proxy on real sockets, with TLS on both sides."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Certificates that the proxy may show, and those that it makes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

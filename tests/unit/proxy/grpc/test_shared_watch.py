@@ -1,7 +1,5 @@
 """What may be shared, and how one response serves many clients. How it is shared: `test_watch.py`."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb import rpc_pb2 as rpc

@@ -1,7 +1,5 @@
 """Clients' watches before a member whose every word is the test's."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager

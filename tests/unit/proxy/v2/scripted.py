@@ -1,7 +1,5 @@
 """A member that answers each request with the next piece of a script, and remembers what it was asked."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, closing, contextmanager

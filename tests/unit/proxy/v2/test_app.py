@@ -1,7 +1,5 @@
 """What the v2 proxy does with a request, by what members do with it."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Members that fail are left alone for a while; a refresh forgets that, and finds new ones."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

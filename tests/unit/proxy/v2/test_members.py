@@ -1,7 +1,5 @@
 """The cluster that members tell of, and the file that keeps it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Counts of requests; `compat/v2/test_v2_proxy_real.py` compares their names with etcd's."""
 
-from __future__ import annotations
-
 from etcdkit.proxy.v2.metrics import ZERO_ENDPOINTS, RequestCounts
 
 

@@ -1,7 +1,5 @@
 """How a v2 proxy finds its cluster: from its file, or at the first start from the flags."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Requests to members that answer, wait, hang up, or are gone."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

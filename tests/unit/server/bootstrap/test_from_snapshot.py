@@ -3,8 +3,6 @@
 That real members start from it, and that it equals what etcd's own tool makes: test_restore_real.py.
 """
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What founders write. Byte by byte against a real cluster: tests/compat/cluster/test_bootstrap_real.py."""
 
-from __future__ import annotations
-
 from etcdkit.base.ids import compute_cluster_id
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import HardState

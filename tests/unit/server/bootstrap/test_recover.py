@@ -1,7 +1,5 @@
 """From files to a member: what a crash during the first start leaves, and files that do not belong together."""
 
-from __future__ import annotations
-
 import dataclasses
 import shutil
 from pathlib import Path

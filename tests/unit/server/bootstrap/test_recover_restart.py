@@ -1,7 +1,5 @@
 """Bootstrap: who a new member is, what a restart begins with, and folders that must be refused."""
 
-from __future__ import annotations
-
 import dataclasses
 import stat
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A raised revision: one record without a key, after all others, and everything before it compacted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path

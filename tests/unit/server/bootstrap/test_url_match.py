@@ -1,7 +1,5 @@
 """Which lists of URLs mean the same, and in which words they differ."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Which cluster versions this one may join, over real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

@@ -1,7 +1,5 @@
 """Waiting for what is committed to be applied."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The disk thread: jobs in order, outcomes on the loop, nothing swallowed."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A write that waits long for the disk thread is logged with its cause."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

@@ -1,7 +1,5 @@
 """Effects are plain values: empty until filled, and nobody can add a field by a slip of the pen."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb.raft_values import Entry, HardState, Message

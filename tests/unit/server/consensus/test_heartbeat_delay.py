@@ -1,7 +1,5 @@
 """Late heartbeats: which ticks count, and for how many followers."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 from etcdkit.base.log import silent_logger

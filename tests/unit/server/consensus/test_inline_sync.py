@@ -1,7 +1,5 @@
 """Where a small write is synced: a slow disk is the thread's, a busy machine is not."""
 
-from __future__ import annotations
-
 from etcdkit.server.consensus.inline_sync import CALM_WRITES, PENALTY_WRITES, SMOOTHING, SYNC_SECONDS_MAX, InlineSync
 from etcdkit.server.pauses import PAUSE_SECONDS
 

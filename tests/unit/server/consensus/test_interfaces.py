@@ -1,7 +1,5 @@
 """The raft loop with the parts of the shipped server behind its interfaces: a pause is blamed on the right one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

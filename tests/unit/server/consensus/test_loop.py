@@ -1,7 +1,5 @@
 """The raft loop on a real disk: results are reported in order, and never after a failure."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from pathlib import Path

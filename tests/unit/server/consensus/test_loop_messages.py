@@ -1,7 +1,5 @@
 """The raft loop with a second member: the order of writes, messages and results."""
 
-from __future__ import annotations
-
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 

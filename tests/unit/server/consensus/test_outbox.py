@@ -1,7 +1,5 @@
 """The outbox keeps the order of messages, and limits the entries of a turn."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_APP
 from etcdkit.server.consensus.outbox import ENTRIES_PER_TURN, Outbox

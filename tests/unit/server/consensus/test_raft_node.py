@@ -1,7 +1,5 @@
 """The member as a machine of values: what it hands out, in which order, and what it refuses to believe."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

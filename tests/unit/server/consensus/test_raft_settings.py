@@ -1,7 +1,5 @@
 """What every member's raft is given: etcd's settings, and commits that travel with other things."""
 
-from __future__ import annotations
-
 import random
 
 from etcdkit.raft.storage import MemoryStorage

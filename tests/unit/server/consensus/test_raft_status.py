@@ -1,7 +1,5 @@
 """RaftStatus: the raft node has all that other parts ask of it, and so has the stand-in of the tests."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.server.consensus.raft_status import RaftStatus

@@ -1,7 +1,5 @@
 """Proposals that raft has not accepted yet: they wait for a leader, and can be withdrawn."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb.raft_values import Message

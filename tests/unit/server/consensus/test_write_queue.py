@@ -1,7 +1,5 @@
 """The write queue: where writes run, and what may happen before they are durable."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

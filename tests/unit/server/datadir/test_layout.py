@@ -1,7 +1,5 @@
 """Which database a data directory has, and that nobody reads one that a member uses."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

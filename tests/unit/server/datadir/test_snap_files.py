@@ -1,7 +1,5 @@
 """The newest snapshot that the log knows; unreadable ones are passed over, and keep their names."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb.raft_values import ConfState, Snapshot

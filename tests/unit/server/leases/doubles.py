@@ -1,7 +1,5 @@
 """A primary lessor, and a stand-in for a member's view of its cluster."""
 
-from __future__ import annotations
-
 from etcdkit.server.leases.checkpoints import Checkpoints
 from etcdkit.server.leases.primary import LeasePrimary
 

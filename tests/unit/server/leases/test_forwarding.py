@@ -1,7 +1,5 @@
 """What is sent to the leader, and what is made of strange answers. The leader is a real HTTP server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

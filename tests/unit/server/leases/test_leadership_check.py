@@ -1,7 +1,5 @@
 """The leadership check: how long a confirmation by a quorum counts, and what ends it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Leases on a running server: expired ones are revoked through the log, a few at a time, only by a real leader."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What stands in the way of the leader's lessor. The rest of it is in test_renewals."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

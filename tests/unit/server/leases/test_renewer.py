@@ -1,7 +1,5 @@
 """Renewing leases wherever the leader is. The leader elsewhere is a real HTTP server with real routes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

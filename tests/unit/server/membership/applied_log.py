@@ -1,7 +1,5 @@
 """A stand-in for the log, which applies changes of the cluster version."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdkit.base.errors import EtcdError

@@ -4,8 +4,6 @@ async with open_cluster(tmp_path, VOTERS) as cluster:
     await cluster.reconfiguration.add_member(...)
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """An HTTP peer whose answers the test sets."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The administration of a cluster, on a running server: a member publishes itself, and asks the peers for versions."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

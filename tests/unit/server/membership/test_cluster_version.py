@@ -1,7 +1,5 @@
 """The cluster's version: the oldest member's, set by the leader."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from pathlib import Path

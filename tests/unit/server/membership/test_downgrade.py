@@ -1,7 +1,5 @@
 """Downgrades: which targets are taken, what goes into the log, and that each is asked after a linearizable read."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

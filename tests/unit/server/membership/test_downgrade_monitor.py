@@ -1,7 +1,5 @@
 """The end of a downgrade: when all members know the target as the cluster's version, the leader cancels it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 

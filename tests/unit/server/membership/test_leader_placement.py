@@ -1,7 +1,5 @@
 """Where the leader is, in virtual time: who hands over, and that the lead does not go round in circles."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

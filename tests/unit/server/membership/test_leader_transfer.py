@@ -1,7 +1,5 @@
 """Leadership is handed over: on request, and before a stop."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

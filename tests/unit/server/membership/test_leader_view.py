@@ -1,7 +1,5 @@
 """Where the leader is asked, as the cluster membership knows it."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """etcd's words for what happened to the membership."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

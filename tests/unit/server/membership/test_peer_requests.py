@@ -1,7 +1,5 @@
 """What this member asks the others. They are real HTTP servers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The peers: which members the transport knows, and which messages reach raft."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What --strict-reconfig-check counts."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.server.membership.quorum_checks import (

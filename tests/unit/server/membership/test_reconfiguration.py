@@ -1,7 +1,5 @@
 """Changes of the membership: what is checked before, what is proposed, and who is told what came of it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Removals: when a removed member is told so, and when it ends."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """/metrics of a member, and the text format. test_ops_real.py compares families with the real etcd's."""
 
-from __future__ import annotations
-
 import math
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """What a scrape reads: peers and their round trips, the v2 store, the disk, promotions. See also test_ops."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Which states a directory has, and what each lacks."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.server.datadir.layout import DataDir

@@ -1,7 +1,5 @@
 """An exported directory has the database as a bbolt file, and the same log. Real members on it: tests/compat."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """What is left of damaged logs: everything before and after the damage."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

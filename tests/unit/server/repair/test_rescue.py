@@ -1,7 +1,5 @@
 """What a rescue begins with, and what it reports. Twenty-nine kinds of damage: tests/e2e/recovery/test_first_aid.py."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Migrations of both kinds of databases, and what a log with later requests prevents."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

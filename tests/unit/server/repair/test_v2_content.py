@@ -1,7 +1,5 @@
 """Content of the v2 API is found in the snapshot and in the log; what members write about themselves is none."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

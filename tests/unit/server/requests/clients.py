@@ -4,8 +4,6 @@ async with open_clients(tmp_path) as clients:
     answer = await clients.answer(clients.put(b"key"))
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path

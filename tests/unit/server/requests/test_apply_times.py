@@ -1,7 +1,5 @@
 """Durations of apply by kind and outcome, and what counts as slow."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from etcdkit.base.errors import Compacted, LeaseNotFound

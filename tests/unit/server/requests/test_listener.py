@@ -1,7 +1,5 @@
 """The listener: a server works without an API."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb.rpc_pb2 import PutRequest

@@ -1,7 +1,5 @@
 """Hashes of passwords, at the lowest cost."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """The space quota: from which byte on nothing more is taken."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Rounds of linearizable reads: who is in one, when it may be served, and how long it may take."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.server.requests.read_index import ROUNDS_UNANSWERED_MAX, Read, ReadQueue

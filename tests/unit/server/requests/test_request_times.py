@@ -1,7 +1,5 @@
 """Times of requests, by their outcomes."""
 
-from __future__ import annotations
-
 from etcdkit.base.errors import Compacted, LeaseNotFound, Timeout
 from etcdkit.server.requests.request_times import RequestTimes
 from etcdkit.state.mvcc.answer import Answer

@@ -1,7 +1,5 @@
 """The requests of a member: each call id is answered once, with the result or the reason why there is none."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

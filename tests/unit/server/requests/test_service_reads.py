@@ -1,7 +1,5 @@
 """Reads of a member: linearizable, serializable, and large ones in slices."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Requests that are not answered in time."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

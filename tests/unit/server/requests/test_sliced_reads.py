@@ -1,7 +1,5 @@
 """Large reads take turns, slice by slice, each answered once."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Generator
 

@@ -1,7 +1,5 @@
 """Reads that took too long are told one by one, in etcd's words, and counted with slow entries."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """What a client is told when its proposal got no answer in time."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

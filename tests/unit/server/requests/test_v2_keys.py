@@ -1,7 +1,5 @@
 """Keys of v2 clients at one member: the way through the log, waiting clients, expiry, the limit."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A member whose snapshots the test takes itself, with each step on disk recorded."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path

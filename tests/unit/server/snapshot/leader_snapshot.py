@@ -5,8 +5,6 @@ async with open_follower(tmp_path) as (follower, leader):
     await follower.wait_installed(leader)
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager

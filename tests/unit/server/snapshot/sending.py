@@ -1,7 +1,5 @@
 """A leader that sends snapshots, over a network that the test holds up."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Waiting for a job of the backend, which needs polls; its failure ends the wait."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

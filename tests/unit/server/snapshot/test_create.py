@@ -1,7 +1,5 @@
 """Snapshots of the log: the order in which they reach the disk, and what a crash between any two steps leaves."""
 
-from __future__ import annotations
-
 import threading
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Installing a snapshot of the leader: the order of the steps, and what a crash between two of them leaves."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

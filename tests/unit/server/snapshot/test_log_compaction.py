@@ -1,7 +1,5 @@
 """The log in memory is bounded in entries and bytes, and keeps what followers need."""
 
-from __future__ import annotations
-
 import errno
 import os
 

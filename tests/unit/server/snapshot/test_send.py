@@ -1,7 +1,5 @@
 """Sending a snapshot to a follower: file and message of one moment, no process left over, the log kept meanwhile."""
 
-from __future__ import annotations
-
 import asyncio
 import resource
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Snapshots on a running server: its own when enough was applied, and one from a leader, which replaces the state."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Automatic compaction on a real member: one proposal at a time, and only on the leader."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path

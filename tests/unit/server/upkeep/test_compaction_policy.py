@@ -1,7 +1,5 @@
 """When which revision is compacted to: schedules written out as tables of (time, revision) and what is asked for."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.server.upkeep.compaction_policy import (

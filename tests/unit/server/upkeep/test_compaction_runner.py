@@ -1,7 +1,5 @@
 """Compaction in slices with pauses, and those who wait for its end."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator

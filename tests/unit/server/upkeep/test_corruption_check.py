@@ -1,7 +1,5 @@
 """Who is accused of what. Hashes are invented here; tests/compat compares real ones."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace

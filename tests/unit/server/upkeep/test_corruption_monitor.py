@@ -1,7 +1,5 @@
 """When the checks run."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Maintenance requests: one that fails does not stop the member."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Upkeep on a running server: compactions are carried out, and checks with a peer find other data."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Makes a put, and reads the error of a result."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdkit.base.errors import EtcdError

@@ -1,7 +1,5 @@
 """Entries become state: the same on every member, each once, and none half."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Transactions that take several calls to apply: nothing of them counts before the last one."""
 
-from __future__ import annotations
-
 import tracemalloc
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Membership entries: made or refused, on raft's side and on the member list's alike."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

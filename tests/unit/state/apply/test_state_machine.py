@@ -1,7 +1,5 @@
 """Everything that entries change, read anew: each part holds what it would hold after a restart."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb import rpc_pb2

@@ -1,7 +1,5 @@
 """v2 requests of the log: keys of clients, and what members say of themselves."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Secrets for PyJWT, which warns of plain bytes from 2.16 on."""
 
-from __future__ import annotations
-
 import jwt
 from jwt.utils import base64url_encode
 

@@ -1,7 +1,5 @@
 """Which keys a request asks for."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from pathlib import Path

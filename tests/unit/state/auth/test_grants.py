@@ -1,7 +1,5 @@
 """Ranges that a user may touch, against a model that knows single keys only."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as some
 

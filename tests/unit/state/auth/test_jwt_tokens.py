@@ -1,7 +1,5 @@
 """JSON Web Tokens: what is believed, and what is not."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import jwt

@@ -1,7 +1,5 @@
 """Changes of users and roles. Most is told through the store: test_store.py."""
 
-from __future__ import annotations
-
 import base64
 from contextlib import closing, nullcontext
 from pathlib import Path

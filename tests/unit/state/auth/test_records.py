@@ -1,7 +1,5 @@
 """Users, roles and settings in their buckets."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Users and roles in the buckets. A real member writes the same: tests/compat/storage/test_log_of_a_real_etcd.py."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 from pathlib import Path

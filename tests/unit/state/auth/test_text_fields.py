@@ -1,7 +1,5 @@
 """Names that are not UTF-8: refused as 3.7, unless an earlier version has stored them."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.behavior import V3_6, V3_7

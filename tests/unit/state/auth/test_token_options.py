@@ -1,7 +1,5 @@
 """--auth-token. The texts are those of the real etcd."""
 
-from __future__ import annotations
-
 import base64
 import hmac
 import time

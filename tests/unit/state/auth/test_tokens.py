@@ -1,7 +1,5 @@
 """Simple tokens on a clock of the test's own."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.errors import AuthFailed

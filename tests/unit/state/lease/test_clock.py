@@ -1,7 +1,5 @@
 """The time of leases: it goes on as long as the member does."""
 
-from __future__ import annotations
-
 from etcdkit.state.lease.clock import STEP_SECONDS_MAX, LeaseClock
 
 

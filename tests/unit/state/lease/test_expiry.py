@@ -1,7 +1,5 @@
 """How fast expired leases may be revoked, and that nobody loses time when deadlines are spread."""
 
-from __future__ import annotations
-
 import random
 
 from hypothesis import given, settings

@@ -1,7 +1,5 @@
 """Leases over a real store and backend, with virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

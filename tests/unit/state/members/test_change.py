@@ -1,7 +1,5 @@
 """Changes as they stand in the log, byte for byte those of a real member (3.5.1)."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb.raft_pb2 import ConfChange

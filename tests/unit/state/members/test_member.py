@@ -1,7 +1,5 @@
 """One member's JSON, as Go prints and reads it."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.state.members import Member

@@ -1,7 +1,5 @@
 """The member list: the v2 store, the buckets and the memory say the same."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Versions of members and of the cluster: which may go together."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import StorageError

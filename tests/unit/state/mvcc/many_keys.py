@@ -1,7 +1,5 @@
 """Fills a store with many keys."""
 
-from __future__ import annotations
-
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.request import proposal as kinds
 from tests.support.storage.machine import Machine

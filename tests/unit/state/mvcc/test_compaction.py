@@ -1,7 +1,5 @@
 """Compaction in slices, across crashes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest

@@ -1,7 +1,5 @@
 """The hashes of the last compactions, which the leader compares with its peers'."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest

@@ -1,7 +1,5 @@
 """Compares of a transaction."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Deletions of many keys: they take several calls, and nothing of them shows before the last one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """HashKV. The numbers are those of a running 3.5.1 for the same requests."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

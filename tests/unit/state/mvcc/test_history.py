@@ -1,7 +1,5 @@
 """The history in pieces: no revision is torn apart."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The key index: what exists when, counted without being walked."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.invariant import InvariantError

@@ -1,7 +1,5 @@
 """Intervals against the list that they were made from."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """The packed revisions of one key."""
 
-from __future__ import annotations
-
 import gc
 
 import pytest

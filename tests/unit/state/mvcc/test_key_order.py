@@ -1,7 +1,5 @@
 """Keys in order."""
 
-from __future__ import annotations
-
 import gc
 import random
 

@@ -1,7 +1,5 @@
 """KeyValue as bytes equals what protobuf writes."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The hash of stored records equals the one of a store that has loaded them, at every revision."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Chunks of a range: one behind the other they are the range, whatever happens between them."""
 
-from __future__ import annotations
-
 import random
 import sys
 from collections.abc import Callable

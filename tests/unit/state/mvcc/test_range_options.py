@@ -1,7 +1,5 @@
 """Ranges with options on a real store: their answers, and what they read and keep."""
 
-from __future__ import annotations
-
 import random
 import tracemalloc
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Filters, sorting and limits over KeyValues that were found."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The sort in slices gives the order of Python's stable sort, and bounds each step."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

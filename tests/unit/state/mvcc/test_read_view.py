@@ -1,7 +1,5 @@
 """Reads in slices: if compaction passes the revision that they name, they fail. They never return a part."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator
 from pathlib import Path

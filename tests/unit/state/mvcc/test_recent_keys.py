@@ -1,7 +1,5 @@
 """Recent keys: pages of an older revision are counted without a walk."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse

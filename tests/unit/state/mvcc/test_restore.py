@@ -1,7 +1,5 @@
 """Reading back what cannot be a history."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

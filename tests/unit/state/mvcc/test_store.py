@@ -1,7 +1,5 @@
 """The store, request by request. Answers of a running 3.5.1 are what is expected."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

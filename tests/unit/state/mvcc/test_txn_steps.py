@@ -1,7 +1,5 @@
 """Transactions in slices. That they answer and write what they do in one go is what tests/model tries."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

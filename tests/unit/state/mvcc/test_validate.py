@@ -1,7 +1,5 @@
 """What is refused without looking at the store. The cases were tried on a running 3.5.1."""
 
-from __future__ import annotations
-
 import itertools
 import tracemalloc
 

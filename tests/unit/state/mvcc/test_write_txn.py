@@ -1,7 +1,5 @@
 """A write transaction in slices: it sees its own changes, and nothing else does before its end."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

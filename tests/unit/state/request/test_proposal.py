@@ -1,7 +1,5 @@
 """Requests as bytes of the log: what Go encodes, what Go and older members may have written."""
 
-from __future__ import annotations
-
 import pytest
 from google.protobuf.message import Message
 from hypothesis import given

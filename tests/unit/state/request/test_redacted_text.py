@@ -1,7 +1,5 @@
 """What a log shows of requests: etcd's form, and nothing that is secret."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """What the space quota takes a request to cost: a rule of thumb, but the same one as etcd's."""
 
-from __future__ import annotations
-
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest
 from etcdkit.state.mvcc.txn_plan import read_all, read_request
 from etcdkit.state.request.size_estimate import KEY_OVERHEAD_BYTES, put_cost, txn_cost

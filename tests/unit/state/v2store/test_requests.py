@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb.etcdserver_pb2 import Request

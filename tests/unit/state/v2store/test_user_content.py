@@ -1,7 +1,5 @@
 """Empty directories, and the remains of removed users, are no content."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.state.v2store import V2Store

@@ -1,7 +1,5 @@
 """Who hears of which change, measured against a naive model: one watcher, one path, one event."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.state.v2store import V2Store, V2Watcher

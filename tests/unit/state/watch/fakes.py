@@ -1,7 +1,5 @@
 """A simple store, and watch streams as a client reads them: shared by the tests of the watchable store."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """What the backlog keeps, and that it never claims what it dropped."""
 
-from __future__ import annotations
-
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import BACKLOG_CHANGES_MAX, Backlog
 

@@ -1,7 +1,5 @@
 """Lists of changes: where they are cut."""
 
-from __future__ import annotations
-
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.change_list import cut_at_revision, find_large_revision
 

@@ -1,7 +1,5 @@
 """Large revisions in the shipped server: their events take many steps, and arrive as if they had taken one."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The hub against a naive model: any history, any readers; each watcher hears what it should, in order, once."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The tree of ranges against a list of them."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

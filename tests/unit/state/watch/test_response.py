@@ -1,7 +1,5 @@
 """Responses made by hand against protobuf's own."""
 
-from __future__ import annotations
-
 import pickle
 
 import pytest

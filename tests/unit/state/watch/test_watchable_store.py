@@ -1,7 +1,5 @@
 """What clients of a watch stream see, response by response. Texts and ids as etcd 3.5 sends them."""
 
-from __future__ import annotations
-
 from etcdkit.pb import kv_pb2, rpc_pb2
 from tests.unit.state.watch.fakes import Harness
 

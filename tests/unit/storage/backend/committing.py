@@ -1,7 +1,5 @@
 """Commits a backend without an event loop."""
 
-from __future__ import annotations
-
 from etcdkit.storage.backend.backend import Backend
 
 

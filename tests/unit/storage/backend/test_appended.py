@@ -1,7 +1,5 @@
 """Records that wait for a commit in their parts: the backend shows them like all others."""
 
-from __future__ import annotations
-
 import random
 from contextlib import closing
 from pathlib import Path

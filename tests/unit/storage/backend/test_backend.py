@@ -1,7 +1,5 @@
 """The backend against a naive model, and its rules one by one."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What is compiled takes any bucket store: the real backend and the simulator's have all that it asks for."""
 
-from __future__ import annotations
-
 import inspect
 
 import pytest

@@ -1,7 +1,5 @@
 """Values read lately: right, bounded, and asked for once."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from hypothesis import given

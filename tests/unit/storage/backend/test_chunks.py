@@ -1,7 +1,5 @@
 """Chunks end by their number of items or by their size, and no item is lost between them."""
 
-from __future__ import annotations
-
 from etcdkit.storage.backend.chunks import CHUNK_BYTES, join_chunk, take_chunk
 
 

@@ -1,7 +1,5 @@
 """SIGKILL at random moments: the consistent index on disk and the effects on disk are always those of one entry."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """What a full disk is called."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from types import SimpleNamespace

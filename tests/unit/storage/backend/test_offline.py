@@ -1,7 +1,5 @@
 """A store that nobody has open becomes smaller and keeps its content."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

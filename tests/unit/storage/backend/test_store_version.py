@@ -1,7 +1,5 @@
 """Generations and their pointer: a crash at any moment leaves the old or the new one."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A view shows one moment, whatever is written and committed after it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.storage.backend.backend import Backend

@@ -1,7 +1,5 @@
 """Damaged files: the reader gives what is there or says BoltError; it never crashes and never runs for ever."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 from struct import pack_into

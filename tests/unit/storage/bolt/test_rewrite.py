@@ -1,7 +1,5 @@
 """A file written anew: compact, with the asked changes, and nothing half-made left."""
 
-from __future__ import annotations
-
 import tracemalloc
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What the writer writes, the reader reads; and the pages are such as bbolt makes them."""
 
-from __future__ import annotations
-
 import io
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Every kind of record is recognised by its content alone, and noise is none."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb.auth_pb2 import Permission, Role, User, UserAddOptions

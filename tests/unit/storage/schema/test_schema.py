@@ -1,7 +1,5 @@
 """Keys and values as etcd stores them; compared with real files in tests/compat/storage/test_bolt_real.py."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Tells whether the reader refuses a log."""
 
-from __future__ import annotations
-
 from etcdkit.base.invariant import StorageError
 from tests.support.storage.logs import read_bytes
 

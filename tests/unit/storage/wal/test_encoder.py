@@ -1,7 +1,5 @@
 """The encoder's bytes, read by the test's own decoder."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

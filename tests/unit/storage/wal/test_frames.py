@@ -1,7 +1,5 @@
 """What a power cut takes of the last write is given up; what was synced is not."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """What raft can have said, and what it cannot: the second line of defence behind the checksum."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.pb.raft_values import Entry, HardState

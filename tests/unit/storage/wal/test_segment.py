@@ -1,7 +1,5 @@
 """Damage: whatever happened to the bytes, the reader gives an exact prefix or refuses. Never a wrong entry."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The log on a real disk: created, cut, reopened, repaired, purged, and refusing after any failure."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

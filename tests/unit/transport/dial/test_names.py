@@ -1,7 +1,5 @@
 """Names in certificates, compared as Go compares them."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.transport.dial.names import alternative_names, common_name, is_name_valid

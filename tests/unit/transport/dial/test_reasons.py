@@ -1,7 +1,5 @@
 """Why a handshake failed, in Go's words."""
 
-from __future__ import annotations
-
 import ssl
 
 from etcdkit.transport.dial.chains import verify_error

@@ -1,7 +1,5 @@
 """A server that accepts connections, says what it is told to, and then nothing more."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import threading

@@ -1,7 +1,5 @@
 """When the asynchronous client is connected. Its calls are in test_server.py."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 

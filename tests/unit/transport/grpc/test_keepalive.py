@@ -1,7 +1,5 @@
 """Pings of a client: when they are sent, and what becomes of a server that does not answer them."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """A connection and a clock for the HTTP/1.1 server, both driven by the test."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any

@@ -1,7 +1,5 @@
 """How a connection ends. Requests and responses: test_fetch.py and ../peer/test_client.py."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 

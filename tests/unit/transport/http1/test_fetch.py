@@ -1,7 +1,5 @@
 """The HTTP client of members, against canned bytes and against our own server, over real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import re

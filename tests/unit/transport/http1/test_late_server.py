@@ -1,7 +1,5 @@
 """A server that is built when its first client comes: nobody's bytes are lost, and nobody waits for ever."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Answers from bytes: where they end, what they may cost, and whether their connection may be used again."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

@@ -1,7 +1,5 @@
 """Which requests are plain, and how answers to them are framed."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.transport.http1.plain import PlainReader, PlainReply, date_line

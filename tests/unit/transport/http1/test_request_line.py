@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.transport.http1.request_line import is_escaped_well, mend_first_line

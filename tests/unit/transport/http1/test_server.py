@@ -1,7 +1,5 @@
 """HTTP/1.1 without a socket: bytes go in, writes are looked at, and the test is the clock."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """A connection on which plain requests are answered without the application: who waits for whom, and how it ends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

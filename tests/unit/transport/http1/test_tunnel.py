@@ -1,7 +1,5 @@
 """Proxies that do not do what they are asked. Those that do: tests/compat/discovery/test_discovery_tls_real.py."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

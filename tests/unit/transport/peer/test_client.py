@@ -1,7 +1,5 @@
 """The asking end: answers in any form, limits on what a peer may answer, connections that are kept."""
 
-from __future__ import annotations
-
 import asyncio
 import select
 import socket

@@ -1,7 +1,5 @@
 """The answering end: whose paths are whose, one request after another, and what a stranger may cost."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What gathers between two readings is bounded, and is read once."""
 
-from __future__ import annotations
-
 from etcdkit.transport.peer.counters import OBSERVATIONS_MAX, PeerCounters
 
 

@@ -1,7 +1,5 @@
 """Frames of the message stream: golden bytes, any cut, caps before memory."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

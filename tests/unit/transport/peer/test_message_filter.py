@@ -1,7 +1,5 @@
 """Which messages raft may be given; test_network.py shows the same over the wire."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The msgapp stream: golden bytes of each kind of frame, when which kind goes, any cut, caps."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

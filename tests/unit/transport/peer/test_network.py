@@ -1,7 +1,5 @@
 """Two members over real sockets: every kind of message, lost links, restarts, members that are gone or not meant."""
 
-from __future__ import annotations
-
 import hashlib
 import socket
 from pathlib import Path

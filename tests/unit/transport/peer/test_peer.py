@@ -1,7 +1,5 @@
 """Which way a message takes; test_network.py has the ways themselves."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.pb.raft_values import Entry, Message

@@ -1,7 +1,5 @@
 """Posts: a bounded number at once, a bounded number waiting, and every one that fails is reported."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Probing a peer: its answer in etcd's form, the round trip, and clocks that differ."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import closing, suppress

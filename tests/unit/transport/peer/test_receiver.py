@@ -1,7 +1,5 @@
 """The contract with the member: what the tests' receiver has is what the transport asks for."""
 
-from __future__ import annotations
-
 import inspect
 
 from etcdkit.transport.peer.receiver import Receiver, SnapshotRefused

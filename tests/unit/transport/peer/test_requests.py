@@ -1,7 +1,5 @@
 """Posted messages and snapshots: what is taken, what is refused and why, and nothing held after the end."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Which request is taken and from whom; compat/cluster/test_peer_real.py compares the answers with a real etcd's."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Who we say we are, and relations between the times."""
 
-from __future__ import annotations
-
 from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.transport.peer.settings import PeerIdentity, Timeouts
 from etcdkit.transport.tls.connection import HANDSHAKE_SECONDS

@@ -1,7 +1,5 @@
 """A received database: durable under its name or not there at all, and never the last of the disk."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

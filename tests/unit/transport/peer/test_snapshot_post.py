@@ -1,7 +1,5 @@
 """Sending a snapshot: memory does not grow with it; test_network.py has its other ends."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

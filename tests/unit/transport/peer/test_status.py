@@ -1,7 +1,5 @@
 """Reachable or not, since when, and what the log and the counters say of it."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.base.log import close_logger

@@ -1,7 +1,5 @@
 """The two kinds of stream, each with its own path, codec and limit."""
 
-from __future__ import annotations
-
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_APP
 from etcdkit.transport.peer.stream_kind import MESSAGE_STREAM, MSGAPP_STREAM, STREAM_KINDS

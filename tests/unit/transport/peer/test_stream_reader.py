@@ -1,7 +1,5 @@
 """Reading a stream: garbage and silence end it, and it is dialled again."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

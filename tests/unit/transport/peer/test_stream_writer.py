@@ -1,7 +1,5 @@
 """Writing a stream: what a peer does not take is bounded, reported, and ends in a closed link; silence is filled."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

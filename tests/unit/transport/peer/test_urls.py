@@ -1,7 +1,5 @@
 """Peer URLs and which of them is tried."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.go.urls import UrlError

@@ -1,7 +1,5 @@
 """Who may be in one cluster with us."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.transport.peer.settings import PeerIdentity

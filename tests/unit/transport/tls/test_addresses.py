@@ -3,8 +3,6 @@
 127.0.0.1 is localhost on every machine.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 

@@ -1,7 +1,5 @@
 """Cipher suites by Go's names. Which handshakes they let in stands in tests/compat/security/test_tls_real.py."""
 
-from __future__ import annotations
-
 import ssl
 
 from etcdkit.transport.tls.ciphers import DEFAULT_SUITES, find_unknown_suite, lacks_http2_suite, openssl_names

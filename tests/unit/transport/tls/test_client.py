@@ -1,7 +1,5 @@
 """The opening side: whom it believes, and what its caller sees when nothing comes of it."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One TLS connection, both sides ours: bytes, back-pressure, ends and cuts."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -1,7 +1,5 @@
 """Contexts of the moment: the same while the files stay, another when they change."""
 
-from __future__ import annotations
-
 import logging
 import resource
 import ssl

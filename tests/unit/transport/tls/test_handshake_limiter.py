@@ -1,7 +1,5 @@
 """Places for handshakes: those who mean it get one, whoever only holds one loses it."""
 
-from __future__ import annotations
-
 import asyncio
 
 import uvloop

@@ -1,7 +1,5 @@
 """Which changes of the CA file end a connection that is open. Those of a CRL: test_revocation.py."""
 
-from __future__ import annotations
-
 from contextlib import asynccontextmanager
 
 import pytest

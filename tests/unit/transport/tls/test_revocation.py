@@ -1,7 +1,5 @@
 """Lists of revoked certificates: PEM or DER, read anew when they change, and nobody passes one that cannot be read."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Who gets in: what is checked after the handshake. See tests/compat/security/test_tls_real.py for the rest."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import socket

@@ -1,7 +1,5 @@
 """Each rule about a client's certificate holds for a resumed session, too."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 import time

@@ -1,7 +1,5 @@
 """What the TLS flags of one side say."""
 
-from __future__ import annotations
-
 from etcdkit.transport.tls import TlsSettings
 
 

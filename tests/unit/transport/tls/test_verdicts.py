@@ -1,7 +1,5 @@
 """Each certificate of the table gets its verdict. tests/compat/security/test_certificates_real.py asks Go itself."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Makes TLS handshakes with given files, and returns their outcomes."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdkit.transport.tls import TlsSettings

@@ -10,8 +10,6 @@ token names, and for an invented index it waits for ever.
 As in 3.5.33 (CVE-2026-33413); 3.5.1 checks less. Upstream: v3rpc.authMaintenanceServer, EtcdServer.requireAuthInfo.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final, Protocol
 

@@ -9,8 +9,6 @@ certificate of its own (CVE-2018-16886).
 Upstream: authStore.AuthInfoFromCtx.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 from collections.abc import Callable, Iterable

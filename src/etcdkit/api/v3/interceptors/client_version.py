@@ -1,7 +1,5 @@
 """Interceptor for the metadata `client-api-version`: refuses a call if it is not UTF-8, as etcd does from 3.6 on."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

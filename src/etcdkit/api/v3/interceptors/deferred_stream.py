@@ -5,8 +5,6 @@
 If the client disconnects before that, the handler is never opened.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdkit.base.errors import EtcdError

@@ -14,8 +14,6 @@ These states are rare or not used by all clusters, so the interceptors are insta
 Upstream: api/v3rpc/interceptor.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

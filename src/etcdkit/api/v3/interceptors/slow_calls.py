@@ -16,8 +16,6 @@ how many were left out.
 Upstream: v3rpc/interceptor.go, logUnaryRequestStats.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections import deque

@@ -5,8 +5,6 @@ A stream that goes on reading keys is also guarded: it ends if its access is wit
 Upstream: serverWatchStream.isWatchPermitted, EtcdServer.checkLeaseRenew, EtcdServer.doSerialize.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

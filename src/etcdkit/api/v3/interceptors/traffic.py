@@ -8,8 +8,6 @@ The calls that a lock or an election makes inside the member have their own audi
 limited: the client has made one request, and a refusal in the middle would leave its key behind.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """What the audit log and `top` show of a v3 call. A field that `pb.rpc_table` does not name is never shown."""
 
-from __future__ import annotations
-
 from operator import attrgetter
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """What the audit log says of a v3 call that has failed."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.api.traffic.audit import text_field

@@ -3,8 +3,6 @@
 Their streams are not wrapped, so events cost nothing here. `TrafficInterceptor.count_events` counts them.
 """
 
-from __future__ import annotations
-
 from etcdkit.api.v3.interceptors.stream_permission import StreamPermission, show_reason
 from etcdkit.api.v3.interceptors.traffic import ObservedCall, TrafficInterceptor
 from etcdkit.api.v3.interceptors.traffic_fields import MethodFacts

@@ -1,7 +1,5 @@
 """The operations of a transaction, for the audit log and for `top`. Of a compare only the key is shown."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

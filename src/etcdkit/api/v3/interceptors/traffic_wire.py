@@ -1,7 +1,5 @@
 """Reads fields from the first bytes of a response: a large one is not parsed for the audit log or `top`."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.varint import decode_varint

@@ -3,8 +3,6 @@
 Output is bytes, because keys and values are printed unchanged.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, BinaryIO, ClassVar, NoReturn
 
 from etcdkit.base.behavior import V3_5, Behavior

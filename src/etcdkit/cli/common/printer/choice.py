@@ -1,7 +1,5 @@
 """Selects the printer for a format; only that printer's module is imported."""
 
-from __future__ import annotations
-
 from typing import BinaryIO, Final
 
 from etcdkit.base.behavior import V3_5, Behavior

@@ -1,7 +1,5 @@
 """The fields format: each field on its own line, as `"Name" : value`; strings are quoted as Go's %q."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 

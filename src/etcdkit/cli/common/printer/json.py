@@ -6,8 +6,6 @@ Fields have the order and the names of the .proto file. Exceptions, all from Go'
   * before 3.7, `member list --hex` has its own form.
 """
 
-from __future__ import annotations
-
 from binascii import b2a_base64
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial

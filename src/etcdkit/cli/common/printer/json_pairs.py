@@ -3,8 +3,6 @@
 They come in great numbers, so their fields are not looked up in descriptors.
 """
 
-from __future__ import annotations
-
 from binascii import b2a_base64
 from typing import TYPE_CHECKING
 

@@ -1,8 +1,6 @@
 """The protobuf format: the serialized response and nothing else. Lease responses are not messages in Go's client: it
 prints only their header, and so does this."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from google.protobuf.message import Message

@@ -1,7 +1,5 @@
 """Rows of the simple and table formats, which have the same cells."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 

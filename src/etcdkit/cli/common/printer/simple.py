@@ -1,7 +1,5 @@
 """The default format: keys and values on separate lines, one sentence for everything else."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final

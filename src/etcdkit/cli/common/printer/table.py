@@ -10,8 +10,6 @@ A cell longer than CELL_COLUMNS_MAX is wrapped between words into lines of simil
 etcd's alarms end with one. etcd 3.7 draws the lines with box-drawing characters, and does not wrap.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@ An advertised URL may lead to another member: 0.0.0.0 leads each client to its o
 member that is up. That does no harm if the member answers at another of its URLs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 

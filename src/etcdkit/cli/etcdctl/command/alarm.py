@@ -1,7 +1,5 @@
 """etcdctl alarm list | disarm."""
 
-from __future__ import annotations
-
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
 

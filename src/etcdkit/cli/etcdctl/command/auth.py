@@ -1,7 +1,5 @@
 """etcdctl auth enable | disable | status."""
 
-from __future__ import annotations
-
 from itertools import compress
 
 from etcdkit.base.errors import PermissionDenied, RoleAlreadyExist, RootRoleNotExist, UserEmpty

@@ -9,8 +9,6 @@ A turn is lost when its key is gone, or when the last acknowledged renewal of it
 before that, for example in an election, are no loss.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Upstream: etcdctl/ctlv3/command/check.go, whose loads, limits and texts these are.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
 from contextlib import suppress

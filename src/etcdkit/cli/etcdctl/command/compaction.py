@@ -1,7 +1,5 @@
 """etcdctl compaction: removes the history before a revision."""
 
-from __future__ import annotations
-
 from etcdkit.base.go.text import GoError, parse_int
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session

@@ -4,8 +4,6 @@ Both operands are quoted as in Go ("..." or `...`), with spaces around the opera
 create, m or mod, val or value, lease. Operators: = != > <.
 """
 
-from __future__ import annotations
-
 from itertools import takewhile
 from typing import Final
 

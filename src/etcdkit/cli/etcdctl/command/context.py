@@ -1,7 +1,5 @@
 """etcdctl context list: names the contexts, with their servers and users. It shows no secret."""
 
-from __future__ import annotations
-
 import json
 
 from etcdkit.base.display.key_text import safe_text

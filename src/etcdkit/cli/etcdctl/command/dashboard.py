@@ -5,8 +5,6 @@
 The page's requests use that client, so they must carry a secret, which only the printed address contains.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import sys

@@ -4,8 +4,6 @@
 --rolling is our own, and stops at the first failure: admin/rolling_defrag.py.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from typing import Final

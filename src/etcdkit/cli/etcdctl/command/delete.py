@@ -3,8 +3,6 @@
 `del A B` looks like the deletion of two keys, but deletes all keys from A up to B. So on a terminal it asks first.
 """
 
-from __future__ import annotations
-
 import select
 import sys
 import time

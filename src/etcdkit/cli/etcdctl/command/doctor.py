@@ -1,7 +1,5 @@
 """etcdctl doctor: looks at all members, and prints each problem with the command that mends it."""
 
-from __future__ import annotations
-
 import json
 from typing import Final
 

@@ -1,7 +1,5 @@
 """etcdctl downgrade validate | enable | cancel: prepares a cluster for the previous minor version, as in 3.6."""
 
-from __future__ import annotations
-
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.pb import rpc_pb2 as rpc

@@ -3,8 +3,6 @@
 The keys are those of etcd's package `concurrency`. The value of the leader's key is its proposal.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Final

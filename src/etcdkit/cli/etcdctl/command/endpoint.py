@@ -1,7 +1,5 @@
 """etcdctl endpoint health | status | hashkv: asks each member separately, even if others fail."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """etcdctl export [PREFIX]: prints the keys below a prefix, at one revision, as a file for `import`."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import closing
 

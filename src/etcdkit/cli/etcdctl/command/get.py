@@ -1,7 +1,5 @@
 """etcdctl get: reads a key or a range."""
 
-from __future__ import annotations
-
 from time import monotonic
 from typing import Final
 

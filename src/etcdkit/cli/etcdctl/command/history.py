@@ -1,7 +1,5 @@
 """etcdctl history KEY: the versions of a key, the newest first, and why there is no older one."""
 
-from __future__ import annotations
-
 import sys
 from functools import partial
 from typing import Final

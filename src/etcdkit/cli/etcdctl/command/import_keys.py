@@ -1,7 +1,5 @@
 """etcdctl import [FILE]: writes the keys of an export, and prints their counts."""
 
-from __future__ import annotations
-
 import json
 import sys
 from contextlib import closing

@@ -7,8 +7,6 @@ Rules
 Upstream: client/v3/lease.go.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from queue import SimpleQueue

@@ -5,8 +5,6 @@ then prints that the lease has expired, and exits with code 0; the cause goes to
 come within --command-timeout, or --dial-timeout plus 1 s if that is longer.
 """
 
-from __future__ import annotations
-
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go.text import GoError, parse_int
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit

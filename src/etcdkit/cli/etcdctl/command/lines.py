@@ -7,8 +7,6 @@ A word in quotes ends at the closing quote: within "..." Go's escapes are replac
 `split_line` ignores a quote that is never closed.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

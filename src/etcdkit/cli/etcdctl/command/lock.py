@@ -5,8 +5,6 @@ Unlike upstream, it stops the command if the lock is lost: the next holder may b
 etcdctl is killed (guardian.py), and for the children of a command that a signal has ended.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

@@ -1,7 +1,5 @@
 """etcdctl ls [PREFIX]: the keys and folders right below a prefix, at one revision."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 
 from etcdkit.base.go.text import to_bytes

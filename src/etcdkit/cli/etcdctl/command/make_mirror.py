@@ -1,7 +1,5 @@
 """etcdctl make-mirror: keeps a copy of keys in another cluster, until an error or an interrupt ends it."""
 
-from __future__ import annotations
-
 import threading
 from typing import Final
 

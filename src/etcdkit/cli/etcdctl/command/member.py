@@ -1,7 +1,5 @@
 """etcdctl member add | remove | update | promote | list."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.errors import EtcdError

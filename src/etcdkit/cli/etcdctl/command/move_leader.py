@@ -1,7 +1,5 @@
 """etcdctl move-leader: transfers the leadership to another member. The leader must be among the endpoints."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from etcdkit.base.go.text import GoError, parse_uint

@@ -1,7 +1,5 @@
 """etcdctl options: lists the flags that every command takes."""
 
-from __future__ import annotations
-
 from etcdkit.cli.common.flag_usage import flag_lines
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS

@@ -1,7 +1,5 @@
 """etcdctl put: writes a key. The value comes from the command line or from standard input."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from typing import Final

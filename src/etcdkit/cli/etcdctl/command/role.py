@@ -1,7 +1,5 @@
 """etcdctl role add | delete | get | list | grant-permission | revoke-permission."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdkit.base.go.text import to_bytes, to_text

@@ -9,8 +9,6 @@ With one of the flags BACKUP_FLAGS, `save` fills a folder instead.
 the wait for a connection, not the download.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """etcdctl top: the busiest clients and prefixes of the last minute. Each member tells its own."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Sequence

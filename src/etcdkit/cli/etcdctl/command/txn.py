@@ -10,8 +10,6 @@
 Unlike upstream, it drops no input: with one empty line too many, a put would run although its comparison is false.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE

@@ -1,7 +1,5 @@
 """etcdctl usage [PREFIX]: keys and bytes by prefix, at one revision."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 

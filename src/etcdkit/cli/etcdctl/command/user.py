@@ -1,7 +1,5 @@
 """etcdctl user add | delete | get | list | passwd | grant-role | revoke-role."""
 
-from __future__ import annotations
-
 from google.protobuf.message import Message
 
 from etcdkit.base.go.text import to_bytes, to_text

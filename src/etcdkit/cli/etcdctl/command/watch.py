@@ -8,8 +8,6 @@ With --interactive such lines (beginning with `watch`) and `progress` are read f
 `watch_interactive`.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError

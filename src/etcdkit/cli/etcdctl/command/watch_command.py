@@ -1,7 +1,5 @@
 """One watch of `etcdctl watch`: what its words ask for, and what is printed and run for its events."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final

@@ -8,8 +8,6 @@ standard input: it may be a file, for which no event loop can wait. It is a daem
 while it waits for a line.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

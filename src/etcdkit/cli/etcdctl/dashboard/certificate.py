@@ -1,7 +1,5 @@
 """Finds the user that a client certificate names. The page needs the name to ask which keys the user may read."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.base.certificates.x509 import read_certificates

@@ -4,8 +4,6 @@ A member is reached at the endpoint that was given for it; otherwise, at an addr
 given endpoints stop answering, the client for the cluster moves to another member.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncGenerator

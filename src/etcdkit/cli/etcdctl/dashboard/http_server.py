@@ -3,8 +3,6 @@
 thread per connection > request > event loop of the client > reply > same thread
 """
 
-from __future__ import annotations
-
 import asyncio
 import select
 import socket

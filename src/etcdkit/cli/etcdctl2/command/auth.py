@@ -1,7 +1,5 @@
 """etcdctl auth enable, disable."""
 
-from __future__ import annotations
-
 from etcdkit.cli.etcdctl2.auth import V2AuthClient
 from etcdkit.cli.etcdctl2.output import print_line
 from etcdkit.cli.etcdctl2.session import V2Session

@@ -1,7 +1,5 @@
 """etcdctl backup: copies a data directory, without a server. See `etcdctl2.backup`."""
 
-from __future__ import annotations
-
 import datetime
 import os
 

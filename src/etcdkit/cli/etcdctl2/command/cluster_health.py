@@ -3,8 +3,6 @@
 A member that accepts a connection, but does not answer, fails after --total-timeout. The original waits for ever.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from math import inf

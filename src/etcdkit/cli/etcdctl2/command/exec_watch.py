@@ -10,8 +10,6 @@ Debian's etcdctl 3.4.23 accepts the documented form only if a flag comes before 
 accept it, and so does this.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """etcdctl mk, mkdir, rm, rmdir, get, ls, set, setdir, update, updatedir: sends one request, and prints the answer."""
 
-from __future__ import annotations
-
 import sys
 
 from etcdkit.base.go.text import to_text

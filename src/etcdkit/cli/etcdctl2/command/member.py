@@ -1,7 +1,5 @@
 """etcdctl member list, add, remove, update."""
 
-from __future__ import annotations
-
 from etcdkit.base.go.text import quote_text
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, plain_line

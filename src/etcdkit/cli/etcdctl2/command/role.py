@@ -1,7 +1,5 @@
 """etcdctl role add, get, list, remove, grant, revoke."""
 
-from __future__ import annotations
-
 from etcdkit.cli.etcdctl2.auth import V2AuthClient
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.command.auth import open_auth

@@ -1,7 +1,5 @@
 """etcdctl user add, get, list, remove, grant, revoke, passwd."""
 
-from __future__ import annotations
-
 from etcdkit.cli.etcdctl2.auth import V2AuthClient
 from etcdkit.cli.etcdctl2.command.auth import open_auth
 from etcdkit.cli.etcdctl2.exits import plain_line

@@ -1,7 +1,5 @@
 """etcdctl watch: waits for changes of a key and prints them."""
 
-from __future__ import annotations
-
 import sys
 
 from etcdkit.cli.etcdctl2.command.keys import key_of

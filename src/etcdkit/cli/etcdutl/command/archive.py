@@ -1,7 +1,5 @@
 """etcdutl snapshot verify | ls | get | diff: looks into archives without a server."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -6,8 +6,6 @@ unless keys of the v2 API are needed. With --with-v3=false the member may run.
 Upstream: etcdutl/etcdutl/backup_command.go.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import nullcontext

@@ -3,8 +3,6 @@
 Upstream: etcdutl/etcdutl/check_command.go of 3.5.33.
 """
 
-from __future__ import annotations
-
 import os
 
 from etcdkit.admin.errors import file_errors

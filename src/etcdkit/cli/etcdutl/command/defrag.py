@@ -3,8 +3,6 @@
 The database keeps its format and its place, so the program that wrote it can still open it.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """etcdutl export-data-dir NEW --data-dir DIR: makes a data directory on which Go's etcd goes on as this member."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

@@ -5,8 +5,6 @@ Members that hold the same keys have the same hash: `etcdctl endpoint hashkv` pr
 Upstream: etcdutl/etcdutl/hashkv_command.go of 3.6, where this command is new.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Final
 

@@ -3,8 +3,6 @@
 The exit status is 0 even if a start would be refused: that is a result. It asks no peer, and does not know the flags.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from typing import Final

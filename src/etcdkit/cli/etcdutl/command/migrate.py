@@ -3,8 +3,6 @@
 Upstream: etcdutl/etcdutl/migrate_command.go of 3.6, where this command is new.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Final

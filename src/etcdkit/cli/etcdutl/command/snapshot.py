@@ -1,7 +1,5 @@
 """etcdutl snapshot restore | status; `etcdctl snapshot` uses them, too."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path

@@ -4,8 +4,6 @@ A file has its revisions in the order of time, and the tally needs them in the o
 and sizes in a temporary file, so that memory does not grow with the store.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing

@@ -21,8 +21,6 @@ Keys and values are those that LMDB holds (see long_keys.py).
 Each read from the file verifies its record. That costs most in lists that exceed the member's value cache.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ A block is verified before it is changed, and the checksums of its other records
 write cannot make damage look valid.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ the caller may wait long between them. Only the totals need one transaction for 
 but checksums, and its steps yield 0 so that the caller does not wait.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from contextlib import closing
 from typing import Final

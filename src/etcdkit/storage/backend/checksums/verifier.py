@@ -7,8 +7,6 @@ a bucket is read       also, its blocks add up to the totals
 a transaction begins   its totals are those that this process has committed last
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from itertools import islice
 from time import perf_counter

@@ -1,7 +1,5 @@
 """Starts a child process, and talks to it: the parent's end of child_process.py."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

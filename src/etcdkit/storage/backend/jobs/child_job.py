@@ -4,8 +4,6 @@ A job is a generator that yields whenever it has to wait. It holds commits only 
 answer is late and writes have to wait for it, the job fails.
 """
 
-from __future__ import annotations
-
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator

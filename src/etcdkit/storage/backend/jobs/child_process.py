@@ -15,8 +15,6 @@ The child is started by exec, never by fork alone, because the parent has thread
 job on a small store, so the parent's end is apart, in child.py.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import os

@@ -7,8 +7,6 @@ parent   an offset in the journal; any number of times
 child    "replayed"    the copy has the changes up to there, and is synced and closed
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import closing
 from pathlib import Path

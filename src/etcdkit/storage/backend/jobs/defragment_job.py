@@ -14,8 +14,6 @@ and a process does not compete for the GIL. The price: writes during the job tak
 round may take 30 s, or 2 s with a full write buffer.
 """
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final, Protocol

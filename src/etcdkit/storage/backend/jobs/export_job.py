@@ -8,8 +8,6 @@ that moment, so that the caller can copy the v2 store and the configuration of t
 The child is storage.export. Its spool file belongs to the job, which can free it in steps also if the child is killed.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import tempfile

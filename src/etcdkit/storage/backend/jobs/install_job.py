@@ -12,8 +12,6 @@ After a crash before the rename, the old content is still current and older than
 next start builds the new one again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path

@@ -6,8 +6,6 @@ The same calls give the copy the same checksum blocks, so equal totals prove tha
 name and is never synced: after a crash, the copy is dropped, too.
 """
 
-from __future__ import annotations
-
 import marshal
 import os
 import struct

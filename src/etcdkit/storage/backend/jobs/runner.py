@@ -7,8 +7,6 @@ snapshot holds commits throughout: no entry is applied meanwhile.
 A failed job raises its error in its poll(). It does not poison the backend, unless the switch of store versions fails.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Protocol
 

@@ -3,8 +3,6 @@
 Each store that we make has format 1, of LMDB 0.9. The checks of pages and the rescue read only that one.
 """
 
-from __future__ import annotations
-
 import struct
 from contextlib import suppress
 from pathlib import Path

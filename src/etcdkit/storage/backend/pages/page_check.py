@@ -6,8 +6,6 @@ Only the heads of pages are checked. The member's start reads all records afterw
 prefetched: a disk reads it faster in order than tree by tree.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

@@ -16,8 +16,6 @@ py-lmdb's verifier cannot replace this module: it reads every leaf, which is too
 records. It is the judge in test_aged_stores.py. No rule here may reject a file that LMDB can write.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 from itertools import pairwise

@@ -5,8 +5,6 @@ only pages that are less than a quarter full. So an estimate holds until the nex
 small, and count as full.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import Any
 

@@ -4,8 +4,6 @@ The answers only guide prefetching, pace a compaction and estimate a size, or th
 page makes them inexact, but raises no error.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Generator, Iterator
 from functools import partial

@@ -8,8 +8,6 @@ LMDB maps the file: reading a missing page at its end kills the process by SIGBU
 So the file may end before its last page, but only if all missing pages are free.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

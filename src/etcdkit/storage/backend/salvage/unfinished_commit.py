@@ -4,8 +4,6 @@ Normally the log has the same entries, and a start applies them again. If the lo
 copy. Only entries that the log held are committed to the store, so the records are valid.
 """
 
-from __future__ import annotations
-
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.storage.backend.pages.page_file import LEAF, PageFile, Roots, kind_of, nodes_of, read_free_pages
 from etcdkit.storage.schema import buckets

@@ -5,8 +5,6 @@
 3. If records are still missing, all pages are searched for them, also the free ones.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from contextlib import suppress

@@ -10,8 +10,6 @@
 A whole store passes without a gap, so this is also the check whether LMDB may open it.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from bisect import bisect_left

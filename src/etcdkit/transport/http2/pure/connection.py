@@ -6,8 +6,6 @@ Differences from h2
     a server counts as a rapid reset attack.
 """
 
-from __future__ import annotations
-
 import logging
 import struct
 from collections.abc import Iterator

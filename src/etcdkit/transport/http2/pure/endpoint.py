@@ -1,7 +1,5 @@
 """The settings and the deadline timer that the connections of one channel share."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from time import monotonic

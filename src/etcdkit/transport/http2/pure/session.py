@@ -3,8 +3,6 @@
 request > waiting (for the next flush, and for the server's limit of streams) > open > over
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import islice
 from time import monotonic

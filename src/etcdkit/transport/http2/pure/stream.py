@@ -1,7 +1,5 @@
 """One call: gRPC's framing of its messages, its flow control, and its outcome."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, Protocol

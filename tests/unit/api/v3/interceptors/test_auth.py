@@ -1,7 +1,5 @@
 """What is asked of callers before a handler sees their call. All of it: tests/compat/security/test_auth_real.py."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Authentication: finds the user of a call."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

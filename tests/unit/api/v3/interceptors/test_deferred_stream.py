@@ -1,7 +1,5 @@
 """A stream whose handler comes later."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdkit.api.v3.interceptors.deferred_stream import DeferredStream

@@ -1,7 +1,5 @@
 """What a learner, a member without a leader, and a failed one refuse; and that nothing is in the way of others."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, cast

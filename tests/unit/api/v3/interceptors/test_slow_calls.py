@@ -1,7 +1,5 @@
 """Slow calls are found by their call ids, and logged as etcd logs them."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

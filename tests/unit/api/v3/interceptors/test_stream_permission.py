@@ -1,7 +1,5 @@
 """Watches and renewals: looked at when they are asked for."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

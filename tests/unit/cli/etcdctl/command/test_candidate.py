@@ -1,7 +1,5 @@
 """Candidates for a lock, on a whole member without listeners."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """etcdctl check, shorter than a user's: seconds instead of a minute, hundreds of keys instead of thousands."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

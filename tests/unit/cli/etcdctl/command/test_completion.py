@@ -1,7 +1,5 @@
 """etcdctl completion."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.etcdctl.main import run

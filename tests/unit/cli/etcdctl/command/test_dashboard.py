@@ -1,7 +1,5 @@
 """etcdctl dashboard as a program: its secret, and what it refuses."""
 
-from __future__ import annotations
-
 import http.client
 import subprocess
 from pathlib import Path

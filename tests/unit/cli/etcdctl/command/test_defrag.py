@@ -1,7 +1,5 @@
 """Flags of a defragmentation that do not fit together; with members: test_rolling_defrag_real.py."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.exits import BAD_ARGS, Exit

@@ -1,7 +1,5 @@
 """etcdctl downgrade: what is asked with which words, and which words are refused before anybody is asked."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """etcdctl lock: arguments. Locks beside the real etcdctl: tests/compat/etcdctl/test_etcdctl_lock_real.py."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.common.exits import BAD_ARGS, Exit

@@ -1,7 +1,5 @@
 """etcdctl make-mirror: its flags. tests/compat compares what it copies with the real one's copy."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

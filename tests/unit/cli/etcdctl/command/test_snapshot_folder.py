@@ -1,7 +1,5 @@
 """When a backup is due, and what is refused; with members: tests/compat/storage/test_backup_real.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

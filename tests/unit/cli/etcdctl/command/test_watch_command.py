@@ -1,7 +1,5 @@
 """The words of `etcdctl watch`: keys from the line or the environment, and the command after `--`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

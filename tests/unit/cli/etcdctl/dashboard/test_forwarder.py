@@ -1,7 +1,5 @@
 """The client of `etcdctl dashboard`, beside the real etcd. The page itself: tests/e2e/dashboard/test_dashboard.py."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 from pathlib import Path

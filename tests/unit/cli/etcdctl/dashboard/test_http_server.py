@@ -1,7 +1,5 @@
 """The HTTP server of `etcdctl dashboard`."""
 
-from __future__ import annotations
-
 import asyncio
 import http.client
 from collections.abc import AsyncGenerator, Callable

@@ -1,7 +1,5 @@
 """etcdctl auth."""
 
-from __future__ import annotations
-
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
 
 

@@ -1,7 +1,5 @@
 """etcdctl backup."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

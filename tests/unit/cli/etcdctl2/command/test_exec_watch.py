@@ -1,7 +1,5 @@
 """etcdctl exec-watch, as a process: it leaves programs behind that still run."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The commands about keys: their requests, and what they refuse."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with

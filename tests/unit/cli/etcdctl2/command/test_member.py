@@ -1,7 +1,5 @@
 """etcdctl member."""
 
-from __future__ import annotations
-
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
 
 ONE = {"id": "a1", "name": "one", "peerURLs": ["http://p:1", "http://q:1"], "clientURLs": ["http://c:1"]}

@@ -1,7 +1,5 @@
 """etcdctl role."""
 
-from __future__ import annotations
-
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
 
 EMPTY = answer({"role": "r", "permissions": {"kv": {"read": [], "write": []}}})

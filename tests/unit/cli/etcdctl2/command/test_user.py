@@ -1,7 +1,5 @@
 """etcdctl user."""
 
-from __future__ import annotations
-
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, etcdctl2, member_with
 
 JIM = {"user": "jim", "roles": [{"role": "a"}, {"role": "b"}]}

@@ -1,7 +1,5 @@
 """etcdctl watch."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

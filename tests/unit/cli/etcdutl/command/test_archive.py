@@ -1,7 +1,5 @@
 """What the commands for archives print."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`backup` of our own data directory. The words against the real one: test_etcdutl_directories_real.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`check v2store`: etcd's texts and exit codes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

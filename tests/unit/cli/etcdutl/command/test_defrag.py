@@ -1,7 +1,5 @@
 """Offline defragmentation by directory: a store of ours, and a bbolt file where there is none."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`export-data-dir`: what it says. Real members on the result: tests/compat/storage/test_export_data_dir_real.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

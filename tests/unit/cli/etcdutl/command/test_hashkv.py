@@ -1,7 +1,5 @@
 """What `hashkv` prints and refuses. Hashes against running members: test_etcdutl_directories_real.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

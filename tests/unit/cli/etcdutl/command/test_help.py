@@ -1,7 +1,5 @@
 """etcdutl help."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.cli.etcdutl.main import run

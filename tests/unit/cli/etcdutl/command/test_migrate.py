@@ -1,7 +1,5 @@
 """`migrate`: flags, texts and exit codes of etcd 3.6."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

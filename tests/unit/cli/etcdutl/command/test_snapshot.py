@@ -1,7 +1,5 @@
 """etcdutl snapshot: arguments; the rest is compared with the real one in tests/compat/storage/test_etcdutl_real.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

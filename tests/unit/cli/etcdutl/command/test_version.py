@@ -1,7 +1,5 @@
 """etcdutl version."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdkit.base.version import VERSION

@@ -1,7 +1,5 @@
 """Another content in the place of the store's: only when told to, whole, and not by a failure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path

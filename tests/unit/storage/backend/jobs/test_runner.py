@@ -1,7 +1,5 @@
 """Export, defragmentation and Hash beside a store that goes on being written."""
 
-from __future__ import annotations
-
 import os
 import resource
 import signal

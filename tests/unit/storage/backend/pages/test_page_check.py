@@ -1,7 +1,5 @@
 """A damaged page is found before LMDB meets it, and the error names the command that helps."""
 
-from __future__ import annotations
-
 import mmap
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Pages are read without trust; that their items are right is shown by salvage/test_walk.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.storage.backend.backend import Backend

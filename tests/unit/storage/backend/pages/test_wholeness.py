@@ -1,7 +1,5 @@
 """A data file that ends too early is refused; one that only lacks free pages is not."""
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Iterator

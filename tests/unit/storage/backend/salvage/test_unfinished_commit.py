@@ -1,7 +1,5 @@
 """A crash between the pages of a commit and its meta: the records are found, with the leases that they name."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdkit.state.mvcc.key_value import encode_key_value

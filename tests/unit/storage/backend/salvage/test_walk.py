@@ -1,7 +1,5 @@
 """Pages of a store are damaged one after the other: what is left is given, and what is missing is counted and named."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

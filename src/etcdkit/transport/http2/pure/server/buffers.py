@@ -1,7 +1,5 @@
 """The received and the unsent bytes of one stream, and their share of the memory budget."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.transport.http2.limits import SHARED_BYTES_MIN

@@ -7,8 +7,6 @@ Differences from h2, besides those of `pure.connection`
   * A header block is limited before it is decoded, and a client cannot make the tables of settings or fields grow.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from collections.abc import Iterable

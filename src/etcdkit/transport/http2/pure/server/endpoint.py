@@ -1,7 +1,5 @@
 """What all connections of one server share: limits, methods, deadlines, and the flush at the end of a turn."""
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, dataclass
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Protocol

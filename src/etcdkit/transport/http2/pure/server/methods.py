@@ -1,7 +1,5 @@
 """A method's handler, and its counters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 

@@ -1,7 +1,5 @@
 """The header fields of a request. The rules are Go's: see the top of `fields.pxi`. h2 checks `content-length`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A step is one event of a call, or, if none waits, one received frame. A turn has
 `states.py` has the states of a connection.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
 from collections.abc import Callable
 from time import monotonic

@@ -7,8 +7,6 @@ Rules
   * Only this class changes the call's states, and only as `states.py` allows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, Protocol
