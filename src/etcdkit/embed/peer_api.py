@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 
 from starlette.requests import Request
-from starlette.responses import JSONResponse, Response
+from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import Route
 from starlette.types import ASGIApp
 
@@ -43,46 +43,13 @@ def build_peer_api(
     `founders`, `token`: see `auto_join.survey`. `identifies_members`: see `peer_access`. `told`: see `restore_notice`.
     """
 
-    async def promote(member_id: int, promoter: Promoter) -> Sequence[dict[str, object]]:
-        check_user = partial(_check_promoter, server, promoter, identifies_members=identifies_members)
-        return _records(await server.cluster.reconfiguration.promote_as_leader(member_id, check_user))
-
-    async def is_downgrading() -> bool:
-        await server.service.wait_linearizable()
-        return bool(server.membership.downgrade_target)
-
     async def list_members() -> Sequence[dict[str, object]]:
         await server.replay.wait_ended()
         return _records(server.membership.get_members())
 
-    async def tell_rank(request: Request) -> Response:
-        await server.replay.wait_ended()
-        return Response(str(server.cluster.leader_placement.told_rank), media_type="text/plain")
-
-    async def report_v2_index(request: Request) -> Response:
-        try:
-            return Response(str(await server.v2_keys.agreement.read_index()), media_type="text/plain")
-        except EtcdError as error:
-            return Response(error.text, 503, media_type="text/plain")
-
-    async def report_new_history(request: Request) -> Response:
-        return Response(server.upkeep.space.history.answer, media_type="text/plain")
-
-    async def report_trust(request: Request) -> Response:
-        """For `etcdctl doctor`, which may run inside the firewall."""
-        return JSONResponse(is_network_trusted)
-
     # Also with the feature gate off: a member without a status counts as a witness.
     reports_status = server.settings.self_repair or server.store_trust.is_unconfirmed_copy
-    handlers = PeerHandlers(
-        cluster_id=server.cluster_id,
-        member_id=server.member_id,
-        term=lambda: server.state.applier.term,
-        promote=promote,
-        hash_kv=server.upkeep.maintenance.hash_kv,
-        hash_for_comparison=server.upkeep.hash_for_comparison,
-        is_downgrading=is_downgrading,
-    )
+    handlers = _build_handlers(server, identifies_members=identifies_members)
     return build_peer_app(
         lambda: server.membership.describe_versions(is_replaying=server.replay.is_running),
         format_id(server.cluster_id),
@@ -92,23 +59,66 @@ def build_peer_api(
             *member_routes(handlers, server.log),
             survey_route(founders, token),
             *(Donor(server).routes if reports_status else ()),
-            Route(RANK_PATH, tell_rank),
-            Route(SETTLED_TERM_PATH, partial(_report_settled_term, server)),
-            Route(V2_INDEX_PATH, report_v2_index),
-            Route(HASH_STEPS_PATH, partial(_report_hash_steps, server)),
-            Route(NEW_HISTORY_PATH, report_new_history),
-            Route("/trusted-network", report_trust),
+            *_build_report_routes(server, is_network_trusted=is_network_trusted),
         ],
         encode_fields(told),
     )
 
 
-async def _report_hash_steps(server: Server, request: Request) -> Response:
-    return Response(str(server.upkeep.maintenance.hash_steps_total), media_type="text/plain")
+def _build_handlers(server: Server, *, identifies_members: bool) -> PeerHandlers:
+    async def promote(member_id: int, promoter: Promoter) -> Sequence[dict[str, object]]:
+        check_user = partial(_check_promoter, server, promoter, identifies_members=identifies_members)
+        return _records(await server.cluster.reconfiguration.promote_as_leader(member_id, check_user))
+
+    async def is_downgrading() -> bool:
+        await server.service.wait_linearizable()
+        return bool(server.membership.downgrade_target)
+
+    return PeerHandlers(
+        cluster_id=server.cluster_id,
+        member_id=server.member_id,
+        term=lambda: server.state.applier.term,
+        promote=promote,
+        hash_kv=server.upkeep.maintenance.hash_kv,
+        hash_for_comparison=server.upkeep.hash_for_comparison,
+        is_downgrading=is_downgrading,
+    )
 
 
-async def _report_settled_term(server: Server, request: Request) -> Response:
-    return Response(server.revocations.describe_settled_term(), media_type="text/plain")
+def _build_report_routes(server: Server, *, is_network_trusted: bool) -> list[Route]:
+    """Return the routes that report one value each. Upstream has none of them."""
+
+    async def report_rank(request: Request) -> Response:
+        await server.replay.wait_ended()
+        return PlainTextResponse(str(server.cluster.leader_placement.told_rank))
+
+    async def report_settled_term(request: Request) -> Response:
+        return PlainTextResponse(server.revocations.describe_settled_term())
+
+    async def report_v2_index(request: Request) -> Response:
+        try:
+            return PlainTextResponse(str(await server.v2_keys.agreement.read_index()))
+        except EtcdError as error:
+            return PlainTextResponse(error.text, 503)
+
+    async def report_hash_steps(request: Request) -> Response:
+        return PlainTextResponse(str(server.upkeep.maintenance.hash_steps_total))
+
+    async def report_new_history(request: Request) -> Response:
+        return PlainTextResponse(server.upkeep.space.history.answer)
+
+    async def report_trust(request: Request) -> Response:
+        """For `etcdctl doctor`, which may run inside the firewall."""
+        return JSONResponse(is_network_trusted)
+
+    return [
+        Route(RANK_PATH, report_rank),
+        Route(SETTLED_TERM_PATH, report_settled_term),
+        Route(V2_INDEX_PATH, report_v2_index),
+        Route(HASH_STEPS_PATH, report_hash_steps),
+        Route(NEW_HISTORY_PATH, report_new_history),
+        Route("/trusted-network", report_trust),
+    ]
 
 
 def _check_promoter(server: Server, promoter: Promoter, *, identifies_members: bool) -> None:
