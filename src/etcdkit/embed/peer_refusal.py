@@ -40,5 +40,5 @@ def _refuse(call: Call) -> NoReturn:
 
 
 def _send_elsewhere(call: Call) -> NoReturn:
-    """Dashboards begin with Status or Top. After this code they try the client port, also those of earlier releases."""
+    """Dashboards begin with Status or Top. This status code makes them try the client port."""
     raise EtcdError(REFUSAL_TEXT, UNAVAILABLE)

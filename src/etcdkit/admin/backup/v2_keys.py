@@ -2,7 +2,7 @@
 
 Only an etcdkit member puts them into its snapshots, or marks there that it withholds them. No incremental archive has
 them, which matters only while the member serves the v2 API. An etcdkit member tells in a metric whether it has any.
-Upstream, and etcdkit 1.x, must be asked through the v2 API:
+A member without that metric, like upstream, must be asked through the v2 API:
 
     /v2/auth/enable    If authentication is on, there are users. A 401 proves nothing: v3 authentication gives it, too.
     /v2/keys/          lists all keys and directories of the top level, except the hidden ones (`_name`)

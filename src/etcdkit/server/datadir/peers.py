@@ -1,8 +1,8 @@
 """The peers' answers as facts, and what follows from them. It is pure; `embed.self_repair.survey` asks.
 
 A witness is another voter that is neither the donor nor an unconfirmed copy. Up to four voters need one, and five need
-two. Upstream members, and those of 0.5.0, do not say whether they are copies, and count as witnesses. Neither upstream
-nor a release before 0.5 can be a donor.
+two. A member that does not say whether it is a copy counts as a witness. One that sends no `Status`, like upstream,
+cannot be a donor.
 
 A member learns that it has lost log entries if the leader counts on entries that it lacks, or if it is empty and a peer
 knows that its ID has run. So a rollback goes unnoticed if the leader has changed meanwhile. So does an emptied member
