@@ -14,6 +14,7 @@ from etcdkit.pb.raft_values import ConfState, Snapshot
 from etcdkit.server.bootstrap.former_members import FormerMembers
 from etcdkit.server.bootstrap.new_cluster import NewCluster
 from etcdkit.server.bootstrap.restore_record import RestoreRecord
+from etcdkit.server.bootstrap.revision_bump import make_bump_records
 from etcdkit.server.datadir.facts import RESTORE_TERM, DatabaseFacts, Facts, LogFacts, State
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.place import read_place
@@ -53,8 +54,8 @@ class Volume:
         disk.cluster_id, disk.snapshots[index] = cluster.cluster_id, snapshot
         tables = disk.database.tables
         tables[buckets.KEY][encode_revision(BACKUP_KEY.mod_revision, 0)] = BACKUP_KEY.SerializeToString()
-        tables[buckets.KEY][encode_revision(revision, 0)] = b""
-        tables[buckets.META][meta.SCHEDULED_COMPACT_REVISION] = encode_revision(revision, 0)
+        for bucket, (key, value) in make_bump_records(revision).items():
+            tables[bucket][key] = value
         tables[buckets.META][meta.CONSISTENT_INDEX] = meta.encode_u64(index)
         tables[buckets.META][meta.TERM] = meta.encode_u64(RESTORE_TERM)
         tables[buckets.META][meta.CONF_STATE] = meta.encode_conf_state(conf_state)

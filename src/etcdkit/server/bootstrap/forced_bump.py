@@ -13,7 +13,7 @@ from etcdkit.base.disk.files import write_atomically
 from etcdkit.base.log import log_info
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
 from etcdkit.server.bootstrap.recover import Recovered
-from etcdkit.server.bootstrap.revision_bump import BUMP_DEFAULT, raise_revision
+from etcdkit.server.bootstrap.revision_bump import BUMP_DEFAULT, make_bump_records, raise_revision
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import read_id_file
 from etcdkit.server.environment import Environment
@@ -21,8 +21,6 @@ from etcdkit.server.settings import ServerSettings
 from etcdkit.server.state import build_state
 from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.files import storage_errors
-from etcdkit.storage.schema import buckets, meta
-from etcdkit.storage.schema.revisions import encode_revision
 from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.stored_entries import StoredEntries
 
@@ -37,8 +35,8 @@ def bump_in_place(
     alone = ConfState([recovered.member_id])
     latest = _apply_log(environment, settings, recovered, backend, alone)
     raised = raise_revision(latest, BUMP_DEFAULT)
-    backend.put(buckets.KEY, encode_revision(raised, 0), b"")
-    backend.put(buckets.META, meta.SCHEDULED_COMPACT_REVISION, encode_revision(raised, 0))
+    for bucket, (key, value) in make_bump_records(raised).items():
+        backend.put(bucket, key, value)
     backend.end_batch()
     backend.flush()
     recovered.v2store.skip_indexes(BUMP_DEFAULT)

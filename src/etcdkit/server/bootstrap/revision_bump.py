@@ -17,6 +17,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source
 from etcdkit.storage.schema import buckets, meta
+from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision
 
 if TYPE_CHECKING:
@@ -35,12 +36,18 @@ _KEY: Final = buckets.NAMES[buckets.KEY]
 _META: Final = buckets.NAMES[buckets.META]
 
 
+def make_bump_records(revision: int) -> dict[Bucket, Item]:
+    """Return the records that make `revision` the newest one, and compacted."""
+    mark = encode_revision(revision, 0)
+    return {buckets.KEY: (mark, b""), buckets.META: (meta.SCHEDULED_COMPACT_REVISION, mark)}
+
+
 class RaisedSource:
     """A source of buckets whose newest revision is `revision`, and is compacted."""
 
     def __init__(self, source: Source, revision: int) -> None:
         self._source = source
-        self._revision = revision
+        self._records = make_bump_records(revision)
 
     @property
     def page_bytes(self) -> int:
@@ -51,13 +58,12 @@ class RaisedSource:
 
     def iterate(self, bucket: bytes) -> Iterator[list[Item]]:
         """Yield the items of a bucket; the bucket of revisions has one more at its end."""
-        mark = encode_revision(self._revision, 0)
         if bucket == _META:
-            yield sorted((read_meta(self._source) | {meta.SCHEDULED_COMPACT_REVISION: mark}).items())
+            yield sorted((read_meta(self._source) | dict([self._records[buckets.META]])).items())
             return
         yield from self._source.iterate(bucket)
         if bucket == _KEY:
-            yield [(mark, b"")]
+            yield [self._records[buckets.KEY]]
 
 
 class MovedSource(RaisedSource):
@@ -71,7 +77,7 @@ class MovedSource(RaisedSource):
     def iterate(self, bucket: bytes) -> Iterator[list[Item]]:
         if bucket == _KEY:
             yield from filter(None, map(self._drop_old_mark, self._source.iterate(_KEY)))
-            yield [(encode_revision(self._revision, 0), b"")]
+            yield [self._records[buckets.KEY]]
         elif bucket == _META:
             yield from map(self._note_time, super().iterate(_META))
         else:
