@@ -7,7 +7,7 @@ import os
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, SupportsIndex
+from typing import Final, SupportsIndex
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog
 from etcdkit.admin.advice import check_not_left_behind, check_nothing_missing, report_of
@@ -23,18 +23,13 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import check_initial_cluster
-from etcdkit.server.bootstrap import from_snapshot
-from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused
+from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused, RestorePlan, plan_restore, write_restore
 from etcdkit.server.bootstrap.new_cluster import NewCluster, is_placeholder, plan_new_cluster
-from etcdkit.server.bootstrap.restore_record import RestoreRecord
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.state.members import Member
+from etcdkit.state.v2store.user_content import has_user_content
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.v2_trailer import lacks_withheld_store
 from etcdkit.storage.wal.directory import is_empty_mount
-
-if TYPE_CHECKING:
-    from etcdkit.server.repair.rescue import Rescued
 
 # A member's start adds this prefix; the restore of 3.5 does not.
 START_PREFIX: Final = "error setting up initial cluster: "
@@ -134,7 +129,8 @@ def restore(
         snap_dir = os.path.normpath(DataDir(Path(data_dir)).snap)
         places = {"path": str(snapshot), "wal-dir": wal_dir, "data-dir": data_dir, "snap-dir": snap_dir}
         log.step("restoring snapshot", places)
-        report = _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log, archived)
+        target = DataDir(Path(data_dir), Path(wal_dir))
+        report = _restore_files(str(snapshot), target, new_cluster, settings, log, archived)
         log.step("restored snapshot", places)
     if all(map(is_placeholder, new_cluster.members)):
         log.advise(WILL_WAIT)
@@ -200,53 +196,25 @@ def _check_folders(data_dir: str, wal_dir: str) -> None:
         raise AdminError(f'wal-dir "{wal_dir}" exists')
 
 
-def _write(
+def _restore_files(
     snapshot: str,
-    data_dir: Path,
-    wal_dir: Path,
+    target: DataDir,
     new_cluster: NewCluster,
     settings: RestoreSettings,
     log: AdminLog,
     archived_revision: int,
 ) -> RestoreReport:
-    report = RestoreReport()
-
-    def note_rescued(rescued: Rescued) -> None:
-        report.notes += rescued.notes
-        report.missing += rescued.missing
-        report.uncertain += rescued.uncertain
-        report.has_unapplied = rescued.has_unapplied
-        report.is_verified = rescued.is_verified
-        log.rescued(report_of(rescued))
-        check_nothing_missing(rescued.missing, accept_loss=settings.accept_loss)
-
-    def note_bump(latest: int, record: RestoreRecord) -> None:
-        check_bump(record, latest=latest, archived=archived_revision)
-        raised = record.revision
-        fields = {"latest-revision": latest, "bump-amount": raised - latest, "new-latest-revision": raised}
-        log.step("bumping latest revision", fields)
-        log.step("marking revision compacted", {"revision": raised})
-
-    def log_member(cluster_id: int, member: Member) -> None:
-        ids = {"cluster-id": f"{cluster_id:x}", "local-member-id": "0", "added-peer-id": f"{member.id:x}"}
-        log.step("added member", {**ids, "added-peer-peer-urls": list(member.peer_urls)})
-
     try:
-        from_snapshot.restore(
+        with plan_restore(
             Path(snapshot),
-            new_cluster,
-            data_dir=data_dir,
-            wal_dir=wal_dir,
+            target,
             check_hash=not settings.skip_hash_check,
             bump_revision=settings.bump_revision,
-            on_bump=note_bump,
-            on_rescued=note_rescued,
             source_wal_dir=Path(settings.from_wal_dir) if settings.from_wal_dir else None,
             apply_uncertain=settings.apply_uncertain,
-            on_database=lambda: log.step("Trimming membership information from the backend...", {}),
-            on_member=log_member,
-            on_v2_content=lambda: log.advise(V2_CONTENT),
-        )
+        ) as plan:
+            _check_plan(plan, settings, log, archived_revision)
+            _log_members(write_restore(plan, new_cluster), log)
     except BoltError as error:
         raise InvalidDatabase(f"failed to open database: {error}") from None
     except (ArchiveRefused, StorageError) as error:
@@ -254,4 +222,34 @@ def _write(
     except OSError as error:
         step = "open" if error.filename == snapshot else "mkdir"
         raise AdminError(f"{step} {error.filename}: {reason_of(error)}") from None
-    return report
+    if has_user_content(plan.v2store):
+        log.advise(V2_CONTENT)
+    if (rescued := plan.rescued) is None:
+        return RestoreReport()
+    return RestoreReport(
+        notes=rescued.notes,
+        missing=rescued.missing,
+        uncertain=rescued.uncertain,
+        has_unapplied=rescued.has_unapplied,
+        is_verified=rescued.is_verified,
+    )
+
+
+def _check_plan(plan: RestorePlan, settings: RestoreSettings, log: AdminLog, archived_revision: int) -> None:
+    """Report the plan. Raise AdminError if it loses writes, or repeats revisions."""
+    if plan.rescued:
+        log.rescued(report_of(plan.rescued))
+        check_nothing_missing(plan.rescued.missing, accept_loss=settings.accept_loss)
+    if plan.is_bumped:
+        latest, raised = plan.latest_revision, plan.record.revision
+        check_bump(plan.record, latest=latest, archived=archived_revision)
+        fields = {"latest-revision": latest, "bump-amount": raised - latest, "new-latest-revision": raised}
+        log.step("bumping latest revision", fields)
+        log.step("marking revision compacted", {"revision": raised})
+
+
+def _log_members(new_cluster: NewCluster, log: AdminLog) -> None:
+    log.step("Trimming membership information from the backend...", {})
+    for member in new_cluster.members:
+        ids = {"cluster-id": f"{new_cluster.cluster_id:x}", "local-member-id": "0", "added-peer-id": f"{member.id:x}"}
+        log.step("added member", {**ids, "added-peer-peer-urls": list(member.peer_urls)})

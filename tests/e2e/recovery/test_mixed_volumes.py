@@ -6,7 +6,7 @@ import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.embed import open_server
-from etcdkit.server.bootstrap.from_snapshot import restore
+from etcdkit.server.bootstrap.from_snapshot import plan_restore, write_restore
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from tests.support.event_loop import run
@@ -28,7 +28,8 @@ async def live(data_dir, wal_dir, puts=0):
 def test_the_log_of_a_restored_member_is_refused_without_its_data(tmp_path):
     source, wal_dir = tmp_path / "source", tmp_path / "wal"
     run(live(source, source / "member/wal", puts=1))
-    restore(source, IDENTITY.new_cluster(), data_dir=tmp_path / "data", wal_dir=wal_dir, check_hash=False)
+    with plan_restore(source, DataDir(tmp_path / "data", wal_dir), check_hash=False) as plan:
+        write_restore(plan, IDENTITY.new_cluster())
 
     with pytest.raises(StorageError, match="log of a restored member.*Check --data-dir"):
         run(live(tmp_path / "empty", wal_dir))

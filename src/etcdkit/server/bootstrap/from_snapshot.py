@@ -23,8 +23,9 @@ we; 3.5.1 leaves that of the old cluster.
 
 import os
 import time
-from collections.abc import Callable
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -50,11 +51,9 @@ from etcdkit.server.bootstrap.revision_bump import (
 )
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import open_file
-from etcdkit.state.members import Member
 from etcdkit.state.members.membership import MEMBERS_PREFIX
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
-from etcdkit.state.v2store.user_content import has_user_content
 from etcdkit.storage import files
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
@@ -65,7 +64,6 @@ from etcdkit.storage.wal import Wal, WalSnapshot
 from etcdkit.storage.wal.directory import is_empty_mount
 
 if TYPE_CHECKING:
-    from etcdkit.server.datadir.inspect import DatabaseReader
     from etcdkit.server.repair.rescue import Rescued
 
 FIRST_TERM: Final = 1
@@ -75,89 +73,103 @@ class ArchiveRefused(Exception):
     """The snapshot has no hash, or a wrong one; `str()` is etcd's text."""
 
 
-def restore(
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RestorePlan:
+    """What a restore has read, and would write."""
+
+    target: DataDir
+    database: Source  # with the bump
+    v2store: V2Store  # with the bump, and without members
+    latest_revision: int  # before the bump
+    is_bumped: bool
+    record: RestoreRecord
+    rescued: Rescued | None  # what was left of a data directory
+    source_files: ExitStack  # keeps `database` open
+
+
+@contextmanager
+def plan_restore(
     snapshot: Path,
-    new_cluster: NewCluster,
+    target: DataDir,
     *,
-    data_dir: Path,
-    wal_dir: Path,
     check_hash: bool,
     bump_revision: int | None = 0,
-    on_bump: Callable[[int, RestoreRecord], None] = lambda latest, record: None,
-    on_database: Callable[[], None] = lambda: None,
-    on_member: Callable[[int, Member], None] = lambda cluster_id, member: None,
-    on_rescued: Callable[[Rescued], None] = lambda rescued: None,
-    on_v2_content: Callable[[], None] = lambda: None,
     source_wal_dir: Path | None = None,
     apply_uncertain: bool = False,
-) -> None:
-    """Create the member's files. Raise ArchiveRefused, StorageError or OSError.
+) -> Iterator[RestorePlan]:
+    """Read the source, and create the target's empty folders. Raise ArchiveRefused, StorageError or OSError.
 
-    `data_dir/member` and `wal_dir` must not exist, except as empty mount points. `snapshot` is a file, whose hash is
-    checked if `check_hash`, or the data directory of a stopped member. `bump_revision` raises the newest revision by
-    that much, and marks it as compacted; with None, the first start may raise the default further. `on_bump` gets the
-    old revision, and the new one in the record. `on_database` is called once the database is written, `on_member` with
-    the cluster's ID for each member, `on_rescued` with what was left of a data directory. Its log may be in
-    `source_wal_dir`. `on_v2_content` is called if v2 keys, users or roles were restored.
+    The block checks the plan, and calls `write_restore`. If it fails, all that was created is removed.
+
+    The target's `member` and `wal` must not exist, except as empty mount points. `snapshot` is a file, whose hash is
+    checked if `check_hash`, or the data directory of a stopped member, whose log may be in `source_wal_dir`.
+    `bump_revision` raises the newest revision by that much, and marks it as compacted; with None, the first start may
+    raise the default further.
     """
     if not is_directory(snapshot):
         check_digest(snapshot, check_hash=check_hash)
-    for path in (data_dir / "member", wal_dir):
+    for path in (target.member, target.wal):
         if exists(path) and not is_empty_mount(path):
             raise StorageError(f"{path} exists already")
-    snap_dir = DataDir(data_dir).snap
-    with keeping_owner(data_dir, snap_dir.parent, wal_dir), removing_on_failure(snap_dir), removing_on_failure(wal_dir):
-        with ExitStack() as stack:
-            v2store, version = V2Store(), ""
-            if is_directory(snapshot):
-                from etcdkit.server.repair.rescue import rescue  # a snapshot file does not need the state machine
+    with (
+        keeping_owner(target.path, target.member, target.wal),
+        removing_on_failure(target.snap),
+        removing_on_failure(target.wal),
+        ExitStack() as source_files,
+    ):
+        if is_directory(snapshot):
+            from etcdkit.server.repair.rescue import rescue  # a snapshot file does not need the state machine
 
-                scratch = data_dir / "member" / "rescue.tmp"
-                damaged = DataDir(snapshot, source_wal_dir)
-                rescued = stack.enter_context(rescue(damaged, scratch, apply_uncertain=apply_uncertain))
-                on_rescued(rescued)
-                database, v2store, version = rescued.database, rescued.v2store, rescued.version
-            else:
-                database = open_file(snapshot)
-                stack.callback(database.close)
-                if v2_json := read_trailer(snapshot):
-                    v2store.recovery(v2_json)
-            source, record = _bump(database, v2store, bump_revision, on_bump)
-            digested = DigestedSource(new_cluster, source, v2store)
-            write_database(digested, snap_dir / "db", new_cluster, version)
-            new_cluster = digested.finish()
-            if all(map(is_placeholder, new_cluster.members)):
-                note_former_members(source, DataDir(data_dir))
-        on_database()
-        point = write_snap(snap_dir, new_cluster, v2store)
-        for member in new_cluster.members:
-            on_member(new_cluster.cluster_id, member)
-        record.save(DataDir(data_dir))
-        write_log(wal_dir, new_cluster, point)
-    if has_user_content(v2store):
-        on_v2_content()
+            damaged, scratch = DataDir(snapshot, source_wal_dir), target.member / "rescue.tmp"
+            rescued = source_files.enter_context(rescue(damaged, scratch, apply_uncertain=apply_uncertain))
+            database, v2store = rescued.database, rescued.v2store
+        else:
+            rescued, database, v2store = None, source_files.enter_context(closing(open_file(snapshot))), V2Store()
+            if v2_json := read_trailer(snapshot):
+                v2store.recovery(v2_json)
+        latest = find_newest_revision(database)
+        record = _bump(database, v2store, latest=latest, chosen=bump_revision)
+        yield RestorePlan(
+            target=target,
+            database=database if bump_revision == 0 else RaisedSource(database, record.revision),
+            v2store=v2store,
+            latest_revision=latest,
+            is_bumped=bump_revision != 0,
+            record=record,
+            rescued=rescued,
+            source_files=source_files,
+        )
 
 
-def _bump(
-    database: DatabaseReader, v2store: V2Store, chosen: int | None, on_bump: Callable[[int, RestoreRecord], None]
-) -> tuple[Source, RestoreRecord]:
-    """Return the bumped database and its record. Bump `v2store`, too, and remove its members."""
-    latest, bump = find_newest_revision(database), BUMP_DEFAULT if chosen is None else chosen
+def write_restore(plan: RestorePlan, planned: NewCluster) -> NewCluster:
+    """Write the member's files, and return the cluster with its final ID. Raise StorageError or OSError."""
+    target = plan.target
+    digested = DigestedSource(planned, plan.database, plan.v2store)
+    write_database(digested, target.db, planned, plan.rescued.version if plan.rescued else "")
+    new_cluster = digested.finish()
+    if all(map(is_placeholder, new_cluster.members)):
+        note_former_members(plan.database, target)
+    plan.source_files.close()  # on a small volume, the log needs the room of a rescue's copy
+    point = write_snap(target.snap, new_cluster, plan.v2store)
+    plan.record.save(target)
+    write_log(target.wal, new_cluster, point)
+    return new_cluster
+
+
+def _bump(database: Source, v2store: V2Store, *, latest: int, chosen: int | None) -> RestoreRecord:
+    """Return the record of the bump. Bump `v2store`, and remove its members."""
+    bump = BUMP_DEFAULT if chosen is None else chosen
     if bump:
         v2store.skip_indexes(bump)
     for key in v2store.list_children(CLUSTER_NAMESPACE):
         v2store.delete(key, recursive=True)
-    record = RestoreRecord(
+    return RestoreRecord(
         revision=max(1, raise_revision(latest, bump)),  # that of an empty store is 1
         v2_index=v2store.current_index,
         may_raise=chosen is None,
         time=read_clock(time.time_ns()),
         former_time=find_former_time(database),
     )
-    if not bump:
-        return database, record
-    on_bump(latest, record)
-    return RaisedSource(database, record.revision), record
 
 
 def check_digest(snapshot: Path, *, check_hash: bool) -> None:

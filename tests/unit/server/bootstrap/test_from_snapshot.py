@@ -10,7 +10,7 @@ import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import ConfState, HardState
-from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused, check_digest, restore
+from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused, check_digest, plan_restore, write_restore
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
 from etcdkit.server.bootstrap.recover import Identity, check_backend, recover
 from etcdkit.server.datadir.layout import DataDir
@@ -48,13 +48,8 @@ def write_snapshot(path: Path, *, digest: bytes | None = None) -> None:
 
 
 def run(tmp_path: Path, *, check_hash: bool = True) -> None:
-    restore(
-        tmp_path / "saved",
-        new_cluster(),
-        data_dir=tmp_path / "data",
-        wal_dir=tmp_path / "data/member/wal",
-        check_hash=check_hash,
-    )
+    with plan_restore(tmp_path / "saved", DataDir(tmp_path / "data"), check_hash=check_hash) as plan:
+        write_restore(plan, new_cluster())
 
 
 def test_a_member_of_ours_starts_from_it(tmp_path: Path) -> None:
@@ -123,19 +118,14 @@ def test_a_snapshot_that_is_not_whole_is_refused_and_leaves_nothing(digest: byte
 def test_a_failure_in_the_middle_takes_back_what_was_made(tmp_path: Path) -> None:
     write_snapshot(tmp_path / "saved")
     (tmp_path / "data").mkdir()
+    target = DataDir(tmp_path / "data", tmp_path / "far/away/wal")
 
-    def fail() -> None:
-        raise OSError("no space left on device")
-
-    with pytest.raises(OSError, match="no space"):
-        restore(
-            tmp_path / "saved",
-            new_cluster(),
-            data_dir=tmp_path / "data",
-            wal_dir=tmp_path / "far/away/wal",
-            check_hash=True,
-            on_database=fail,
-        )
+    with (
+        pytest.raises(StorageError, match="cannot write"),
+        plan_restore(tmp_path / "saved", target, check_hash=True) as plan,
+    ):
+        target.restore_record.mkdir()  # that file is written after the database
+        write_restore(plan, new_cluster())
 
     assert sorted(path.name for path in tmp_path.rglob("*")) == ["data", "saved"]
 

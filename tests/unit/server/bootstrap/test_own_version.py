@@ -7,7 +7,7 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import membership_pb2, rpc_pb2
-from etcdkit.server.bootstrap.from_snapshot import restore
+from etcdkit.server.bootstrap.from_snapshot import plan_restore, write_restore
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
@@ -68,7 +68,8 @@ def read_files(folder):
 
 def restore_into(target, source):
     cluster = plan_new_cluster({"default": (PEER_URL,)}, "default", "t")
-    restore(source, cluster, data_dir=target / "data", wal_dir=target / "data/member/wal", check_hash=False)
+    with plan_restore(source, DataDir(target / "data"), check_hash=False) as plan:
+        write_restore(plan, cluster)
 
 
 def test_auto_follows_each_step_up_and_down(tmp_path):

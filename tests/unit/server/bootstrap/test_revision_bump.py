@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.server.bootstrap.from_snapshot import restore
+from etcdkit.server.bootstrap.from_snapshot import plan_restore, write_restore
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.bootstrap.revision_bump import RaisedSource, find_newest_revision, propose_revision, read_clock
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.state.mvcc.key_value import encode_key_value
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.bolt.reader import Item
@@ -55,21 +56,13 @@ def test_a_restored_member_goes_on_from_the_raised_revision(tmp_path: Path) -> N
         writer = BoltWriter(file)
         writer.add_bucket(b"key", [RECORDS])
         writer.finish()
-    told: list[tuple[int, int]] = []
-    restore(
-        tmp_path / "saved",
-        plan_new_cluster({"a": ("http://a:1",)}, "a", "token"),
-        data_dir=tmp_path / "data",
-        wal_dir=tmp_path / "data/member/wal",
-        check_hash=False,
-        bump_revision=100,
-        on_bump=lambda latest, record: told.append((latest, record.revision)),
-    )
+    with plan_restore(tmp_path / "saved", DataDir(tmp_path / "data"), check_hash=False, bump_revision=100) as plan:
+        assert (plan.latest_revision, plan.record.revision) == (4, 104) and not plan.target.db.exists()
+        write_restore(plan, plan_new_cluster({"a": ("http://a:1",)}, "a", "token"))
     backend = open_or_import(tmp_path / "data/member")
     try:
         store = Store(backend)
         store.restore()
-        assert told == [(4, 104)]
         assert (store.current_revision, store.compact_revision) == (104, 104)
         assert store.put(b"k", b"w").revision == 105
     finally:
