@@ -26,9 +26,9 @@ def check_not_left_behind(path: str) -> None:
     if file.parts[-3:] != ("member", "snap", "db") or find_spec("lmdb") is None:
         return
     # Imported here: they need the server's libraries.
-    from etcdkit.server.datadir.inspect import inspect
     from etcdkit.server.datadir.layout import DataDir
     from etcdkit.server.upgrade.old_layout import find_store
+    from etcdkit.server.upgrade.recognise import inspect
 
     directory = DataDir(file.parents[2])
     if find_store(directory) is None:

@@ -4,9 +4,10 @@ import os
 from pathlib import Path
 
 from etcdkit.server.datadir.facts import Facts
-from etcdkit.server.datadir.inspect import inspect, read_store
+from etcdkit.server.datadir.inspect import read_store
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.mismatch import find_mismatch
+from etcdkit.server.upgrade.recognise import find_ambiguity, inspect
 from etcdkit.storage.rescue_command import rescue_command
 
 
@@ -43,6 +44,7 @@ def describe_later_requests(path: str, wal_dir: str = "") -> str | None:
 def _read_facts(data_dir: DataDir) -> Facts:
     facts = inspect(data_dir, open_stores=False)  # otherwise a corrupt log would be searched for a repair
     read_store(facts.database)
+    facts.ambiguity = find_ambiguity(facts)
     return facts
 
 

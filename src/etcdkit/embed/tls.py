@@ -20,9 +20,9 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.peer_access import PeerAccess
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.leases.forwarding import REQUESTS_AT_ONCE_MAX
+from etcdkit.server.upgrade.old_layout import find_store_file
 from etcdkit.transport.http1.client import IdleConnections
 from etcdkit.transport.http1.fetch import BODY_BYTES_MAX, HttpAnswer, fetch
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsClient, TlsFilesError, TlsServer, TlsSettings

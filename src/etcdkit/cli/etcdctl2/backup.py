@@ -34,12 +34,14 @@ from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
 from etcdkit.raft.sizes import entry_size
 from etcdkit.server.datadir.facts import DatabaseFacts
-from etcdkit.server.datadir.inspect import find_store_file, inspect, open_reader
+from etcdkit.server.datadir.inspect import open_reader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database
 from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.repair.database_state import find_states
 from etcdkit.server.repair.log_replay import V2State, find_learner_doubt, replay_v2
+from etcdkit.server.upgrade.old_layout import find_store_file
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members.membership import MEMBERS_PREFIX, REMOVED_PREFIX
 from etcdkit.state.members.roster import Roster

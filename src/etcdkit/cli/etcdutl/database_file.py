@@ -18,8 +18,9 @@ def wait_closed(path: str, seconds_max: float | None) -> None:
         return
     # Imported here: `snapshot status` works without the server's libraries.
     from etcdkit.server.datadir.layout import DataDir
+    from etcdkit.server.upgrade.old_layout import lock_files
 
-    places = DataDir(Path(path)).lock_files() if os.path.isdir(path) else [Path(path)]
+    places = lock_files(DataDir(Path(path))) if os.path.isdir(path) else [Path(path)]
     for lock in filter(os.path.isfile, places):
         wait_for_lock(str(lock), seconds_max)
 

@@ -8,9 +8,10 @@ from pathlib import Path
 from etcdkit.cli.common.output import print_error
 from etcdkit.cli.etcdutl.database_file import warn_of_later_requests
 from etcdkit.server.datadir.decide import refuse_missing_log
-from etcdkit.server.datadir.inspect import inspect, open_reader
+from etcdkit.server.datadir.inspect import open_reader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database, open_file
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.storage.bolt.rewrite import Source
 
 

@@ -27,7 +27,6 @@ from etcdkit.embed.traffic import checking_traffic
 from etcdkit.server.bootstrap.cluster_records import ClusterRecords
 from etcdkit.server.bootstrap.recover import check_is_unused, preview
 from etcdkit.server.datadir.facts import State
-from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.repairs import Repair
 from etcdkit.server.upgrade import old_layout
@@ -105,7 +104,7 @@ def _check_running(config: Config, facts: StartFacts, forecast: Forecast) -> Non
 
 def _read_format(data_dir: DataDir) -> str:
     """Return the conversion that the files need. Raise StorageError."""
-    store = find_store_file(data_dir)
+    store = old_layout.find_store_file(data_dir)
     if store is None:
         return "import upstream's database"
     if store == data_dir.db and old_layout.has_checksums(store):

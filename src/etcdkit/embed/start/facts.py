@@ -12,9 +12,9 @@ from etcdkit.embed.start.tickets import TicketFile, Tickets
 from etcdkit.server.bootstrap.new_cluster import is_placeholder
 from etcdkit.server.bootstrap.restore_record import RestoreRecord, load_restore_record
 from etcdkit.server.datadir.facts import REPLACING_PEERS_MIN, Facts, State
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.mismatch import has_stale_tickets
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.state.members import Member
 
 

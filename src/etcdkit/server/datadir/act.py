@@ -15,9 +15,9 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.server.datadir.facts import Facts
-from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id, parse_id, read_id_file
+from etcdkit.server.upgrade.old_layout import find_store_file
 from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion

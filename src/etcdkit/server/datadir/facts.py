@@ -79,6 +79,7 @@ class LogFacts:
     start: WalSnapshot = field(default_factory=WalSnapshot)  # that one; the last, if the log lacks the entries between
     entries: StoredEntries = field(default_factory=StoredEntries)  # after `start`
     as_read: reader.Log | None = None  # lets a start open the log without reading it again
+    is_tied_to_import: bool = False  # to `db.imported`, although `id_file` has no digest
 
     @property
     def is_intact(self) -> bool:
@@ -163,7 +164,7 @@ class Facts:
     data_dir: DataDir
     database: DatabaseFacts  # `snap/db`, or the store of a release before 0.5
     log: LogFacts
-    second: DatabaseFacts | None = None  # `snap/db` beside such a store
+    ambiguity: str = ""  # why another file may be the database
     received: DatabaseFacts | None = None  # the `.snap.db` of `log.snapshot`, if `database` is behind that
     imported: DatabaseFacts | None = None  # `db.imported`, if `database` is absent
     unlinked_store: Path | None = None  # see `find_unlinked_store`

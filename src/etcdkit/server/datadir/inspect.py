@@ -1,4 +1,7 @@
-"""Reads a data directory into `Facts`. No file is changed, and no fault of a file is raised: it becomes a `State`."""
+"""Reads today's layout of a data directory into `Facts`, in two steps. `upgrade.recognise.inspect` calls both.
+
+No file is changed, and no fault of a file is raised: it becomes a `State`.
+"""
 
 import json
 import time
@@ -11,7 +14,7 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from etcdkit.base.disk.presence import exists, list_matching
-from etcdkit.base.invariant import InUse, LogRefused, StorageError, TooNew
+from etcdkit.base.invariant import LogRefused, StorageError, TooNew
 from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.kv_pb2 import KeyValue
@@ -19,7 +22,6 @@ from etcdkit.server.datadir.facts import REPLACING_PEERS_MIN, DatabaseFacts, Fac
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.datadir.store_id import digest_of_file, parse_id, read_id_file
-from etcdkit.server.upgrade import old_layout
 from etcdkit.server.upgrade.old_store import OldStoreReader
 from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.damage import StoreDamaged
@@ -27,7 +29,6 @@ from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.bolt.pages import BoltError, NotBolt
 from etcdkit.storage.bolt.reader import BoltReader
-from etcdkit.storage.files import storage_errors
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import decode_revision
 from etcdkit.storage.snap.snapshotter import parse_snap_name, snap_db_file_name
@@ -35,46 +36,32 @@ from etcdkit.storage.wal import WalSnapshot, valid_snapshot_entries
 from etcdkit.storage.wal.names import list_segments
 from etcdkit.storage.wal.reader import read_unlocked
 
-DatabaseReader = StoreReader | OldStoreReader | BoltReader
+type DatabaseReader = StoreReader | OldStoreReader | BoltReader
 
 _CLUSTER_BUCKETS: Final = (buckets.META, buckets.CLUSTER, buckets.MEMBERS, buckets.MEMBERS_REMOVED)
 
 
-def inspect(
-    data_dir: DataDir,
-    *,
-    verify: bool = False,
-    open_stores: bool = True,
-    damage: StorageError | None = None,
-    progress: StartProgress | None = None,
-) -> Facts:
-    """`verify`: read all records of a store. Without `open_stores`, read only its ID: LMDB may crash on it.
+def read_log_and_db(facts: Facts, progress: StartProgress) -> None:
+    """Read the log and `snap/db`; of a store, only its ID."""
+    data_dir = facts.data_dir
+    facts.fingerprint = data_dir.fingerprint()
+    with _noting_fault(facts.log), progress.step("reading the WAL"):
+        _read_log(data_dir, facts.log, progress)
+    facts.database = read_database_file(data_dir.db)
 
-    `damage` is the corruption that an attempt to start has found.
-    """
-    facts = Facts(data_dir=data_dir, database=DatabaseFacts(path=data_dir.db), log=LogFacts(), damage=damage)
-    progress = progress or StartProgress()
-    try:
-        with storage_errors(f"cannot read {data_dir.path}"), data_dir.lock(), progress.step("checking the store"):
-            facts.fingerprint, facts.store_file = data_dir.fingerprint(), find_store_file(data_dir)
-            with _noting_fault(facts.log), progress.step("reading the WAL"):
-                _read_log(data_dir, facts.log, progress)
-            facts.database, facts.second = old_layout.choose_database(data_dir, _read_file(data_dir.db), facts.log)
-            if open_stores:
-                if exists(data_dir.crash_mark):
-                    _check_after_crash(facts.database)
-                # After the upgrade, the earlier release cannot open the store, so all checks come first.
-                read_store(facts.database, verify=verify or facts.needs_upgrade)
-                _find_received(facts)
-            _find_imported(facts)
-            _read_other_files(facts)
-            _read_record(facts)
-            if open_stores and _may_need_repair(facts):
-                _read_for_repair(facts)
-    except StorageError as error:
-        facts.database.state = facts.log.state = State.LOCKED if isinstance(error, InUse) else State.UNREADABLE
-        facts.database.error = facts.log.error = str(error)
-    return facts
+
+def read_rest(facts: Facts, *, verify: bool, open_stores: bool) -> None:
+    """Read the store's content, and the files that the state of the log and the database makes relevant."""
+    if open_stores:
+        if exists(facts.data_dir.crash_mark):
+            _check_after_crash(facts.database)
+        read_store(facts.database, verify=verify)
+        _find_received(facts)
+    _find_imported(facts)
+    _read_other_files(facts)
+    _read_record(facts)
+    if open_stores and _may_need_repair(facts):
+        _read_for_repair(facts)
 
 
 def open_reader(database: DatabaseFacts) -> DatabaseReader:
@@ -92,15 +79,6 @@ def read_store(database: DatabaseFacts, *, verify: bool = False) -> None:
             _read_content(database, reader)
             if verify:
                 reader.verify()
-
-
-def find_store_file(data_dir: DataDir) -> Path | None:
-    """Return the file of a store in either layout, without any lock or check: its member may be running."""
-    if is_lmdb(data_dir.db):
-        return data_dir.db
-    with storage_errors(f"cannot read {data_dir.path}"):
-        old = old_layout.find_store(data_dir)
-    return old.path if old else None
 
 
 @contextmanager
@@ -154,7 +132,7 @@ def _read_log(data_dir: DataDir, log: LogFacts, progress: StartProgress) -> None
     log.state, log.hard_state, log.entries = State.INTACT, contents.hard_state, contents.entries
 
 
-def _read_file(path: Path) -> DatabaseFacts:
+def read_database_file(path: Path) -> DatabaseFacts:
     """Read a bbolt file, or the ID of a store."""
     database = DatabaseFacts(path=path)
     with _noting_fault(database), ExitStack() as stack:
@@ -164,7 +142,7 @@ def _read_file(path: Path) -> DatabaseFacts:
         if is_lmdb(path):
             from etcdkit.storage.backend.salvage.walk import read_notes  # a first start does not need it
 
-            database.state, database.has_checksums = State.INTACT, old_layout.has_checksums(path)
+            database.state, database.has_checksums = State.INTACT, True
             database.store_id = parse_id(read_notes(path).get(ID_KEY, b""))
         elif exists(path) and path.stat().st_size:
             try:
@@ -196,20 +174,19 @@ def _read_content(database: DatabaseFacts, reader: DatabaseReader) -> None:
 def _find_received(facts: Facts) -> None:
     path = facts.data_dir.snap / snap_db_file_name(facts.log.snapshot.index)
     if facts.database.index < facts.log.snapshot.index and exists(path):
-        facts.received = _read_file(path)
+        facts.received = read_database_file(path)
         read_store(facts.received, verify=True)
 
 
 def _find_imported(facts: Facts) -> None:
     data_dir, log = facts.data_dir, facts.log
     if facts.database.state == State.ABSENT and exists(data_dir.imported_db):
-        facts.imported = _read_file(data_dir.imported_db)
+        facts.imported = read_database_file(data_dir.imported_db)
         facts.is_import_of_log = is_import_of_log(data_dir, log)
 
 
 def _read_other_files(facts: Facts) -> None:
     data_dir, log = facts.data_dir, facts.log
-    facts.unlinked_store = old_layout.find_unlinked_store(data_dir)
     facts.snap_files = sorted([*list_matching(data_dir.snap, "*.snap"), *list_matching(data_dir.snap, "*.snap.db")])
     last = max(((each.term, each.index) for each in log.recorded), default=(0, 0))
     later = {name: path for path in facts.snap_files if (name := parse_snap_name(path.name)) and name > last}
@@ -246,7 +223,7 @@ def _may_need_repair(facts: Facts) -> bool:
 def _read_for_repair(facts: Facts) -> None:
     from etcdkit.server.datadir.inspect_repair import read_repair_facts
 
-    without_store = replace(facts, database=DatabaseFacts(path=facts.data_dir.db), second=None, damage=None)
+    without_store = replace(facts, database=DatabaseFacts(path=facts.data_dir.db), damage=None)
     if facts.received is None:
         _find_received(without_store)
     if facts.imported is None:
@@ -258,4 +235,4 @@ def is_import_of_log(data_dir: DataDir, log: LogFacts) -> bool:
     """Return whether `db.imported`, which must exist, is provably the database that this log continues."""
     if log.id_file.import_digest:
         return digest_of_file(data_dir.imported_db) == log.id_file.import_digest
-    return old_layout.is_import_of(data_dir, log.store_id)
+    return log.is_tied_to_import

@@ -11,7 +11,6 @@ from etcdkit.server.datadir.logged_versions import find_versions
 from etcdkit.server.datadir.place import load_v2store, place_after
 from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.snap_files import find_snapshot
-from etcdkit.server.upgrade import old_layout
 from etcdkit.state.members.membership import read_members, read_removed_ids
 from etcdkit.state.members.roster import make_roster
 from etcdkit.state.request.proposal import DOWNGRADE_INFO_SET
@@ -32,7 +31,7 @@ def read_repair_facts(facts: Facts, without_store: Facts) -> None:
     repair.snapshot_roster = make_roster(log.snapshot.index, members, read_removed_ids(v2store))
     repair.place = place_after(log, members, log.entries.conf_changes())
     if database.state == State.ABSENT:
-        repair.may_lack_volume = not facts.snap_files or old_layout.is_expected(facts.data_dir)
+        repair.may_lack_volume |= not facts.snap_files
     repair.rebuild_index = _find_rebuild_index(without_store)
     try:
         # The old store stays on the disk, and the same writes make the new one about as large.

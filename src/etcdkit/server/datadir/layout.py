@@ -2,7 +2,7 @@
 
 import fcntl
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
@@ -41,7 +41,6 @@ class DataDir:
         self.record = RecordFile(self.member)
         self.space_record = self.member / "space.json"
         self.crash_mark = self.member / "crashed"
-        self.old_store_lock = self.member / "store" / "lock"  # releases before 0.5 lock this, and not the store's file
         self.wal = wal_dir or self.member / "wal"
         self.separate_wal = None if self.wal == self.member / "wal" else self.wal
         self.id_file = self.wal / MARK_NAME
@@ -61,14 +60,14 @@ class DataDir:
         return Fingerprint(_describe([self.db]), _describe(self._segments()))
 
     @contextmanager
-    def lock(self, *, with_db: bool = True) -> Iterator[None]:
+    def lock(self, *, with_db: bool = True, more: Sequence[Path] = ()) -> Iterator[None]:
         """Keep members out of the directory. Raise StorageError if one is using it.
 
-        A caller that writes to `db` locks that file itself.
+        A caller that writes to `db` locks that file itself. The files in `more` are locked, too, if they exist.
         """
         locked: list[int] = []
         try:
-            for path in self.lock_files():
+            for path in self.lock_files(more):
                 if with_db or path != self.db:
                     locked.append(_lock(path, self.path))
             yield
@@ -76,10 +75,10 @@ class DataDir:
             for descriptor in locked:
                 os.close(descriptor)
 
-    def lock_files(self) -> list[Path]:
+    def lock_files(self, more: Sequence[Path] = ()) -> list[Path]:
         """Return the files that a running member has locked. Raise StorageError."""
         with storage_errors(f"cannot read {self.path}"):
-            return [path for path in (self.db, self.old_store_lock, *self._segments()[-1:]) if exists(path)]
+            return [path for path in (self.db, *more, *self._segments()[-1:]) if exists(path)]
 
     def _segments(self) -> list[Path]:
         return [self.wal / name.file_name() for name in list_segments(os.fspath(self.wal))]

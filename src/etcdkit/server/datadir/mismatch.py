@@ -4,6 +4,7 @@ Equal IDs prove it. Files of upstream, of a restore and of releases before 0.4 h
 """
 
 import shlex
+from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.server.datadir.facts import RESTORE_TERM, Facts, State
@@ -11,24 +12,20 @@ from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.store_id import is_same_id
 from etcdkit.storage.rescue_command import rescue_command
 
+_CHECK_VOLUMES: Final = "Check --data-dir, --wal-dir and their volumes first"
+
 
 def find_mismatch(facts: Facts) -> StartRefusal | None:
-    rows = (
-        find_two_databases,
-        _other_cluster,
-        _other_id,
-        _restore_beside_old_log,
-        _other_content,
-        _other_snap,
-        _log_without_id,
-    )
+    if facts.ambiguity:  # no rescue is advised, because it might take the outdated file
+        return StartRefusal(Reason.MISMATCH, facts.ambiguity, advice=_CHECK_VOLUMES)
+    rows = (_other_cluster, _other_id, _restore_beside_old_log, _other_content, _other_snap, _log_without_id)
     cause = next(filter(None, (row(facts) for row in rows)), None)
     if cause is None:
         return None
-    advice = "Check --data-dir, --wal-dir and their volumes first"
+    advice = _CHECK_VOLUMES
     if _other_id(facts):
         advice += advise_on_copied_store(facts)
-    if facts.database.is_intact and not find_two_databases(facts):  # of two, it may be the outdated one
+    if facts.database.is_intact:
         command = rescue_command(facts.data_dir.path, database=facts.database.path)
         advice += ". If the cluster has a quorum, replace this member"
         advice += f". Otherwise, to make a new cluster from that database alone, run: {command}"
@@ -42,16 +39,6 @@ def advise_on_copied_store(facts: Facts) -> str:
         return ""
     command = shlex.join(["mv", str(db), f"{db}.copied"])
     return f". If that file is a copy of a peer's, run `{command}` and start again: the member then repairs itself"
-
-
-def find_two_databases(facts: Facts) -> str | None:
-    store, second = facts.database, facts.second
-    if second is None or not store.is_intact or (second.is_bolt and second.index <= store.index):
-        return None
-    return (
-        f"there are two databases, {second.path} and {store.path} of an earlier release. Move the one that is out of "
-        "date out of the data directory"
-    )
 
 
 def _other_cluster(facts: Facts) -> str | None:

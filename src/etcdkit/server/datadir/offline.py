@@ -10,7 +10,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import silent_logger
 from etcdkit.server.datadir.decide import decide, decide_by_files
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts, State
-from etcdkit.server.datadir.inspect import DatabaseReader, inspect
+from etcdkit.server.datadir.inspect import DatabaseReader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.mismatch import find_mismatch
 from etcdkit.server.datadir.plan import Plan
@@ -18,6 +18,7 @@ from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.repairs import Repair, find_barred_store
 from etcdkit.server.upgrade import old_layout
 from etcdkit.server.upgrade.old_store import OldStoreReader
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.server.upgrade.steps import upgrade
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import StoreReader
@@ -84,7 +85,7 @@ def rewriting_database(data_dir: DataDir, report: Callable[[str], None]) -> Iter
     if upgrade(data_dir, silent_logger(), is_log_known=False):
         report(f"Upgraded {data_dir.path} to the format of this release.\n")
     file = data_dir.db
-    with data_dir.lock(with_db=False), ExitStack() as stack:
+    with old_layout.lock(data_dir, with_db=False), ExitStack() as stack:
         if exists(file):
             target = file.parent / file.readlink() if file.is_symlink() else file
             folder = target.parent.resolve()

@@ -8,7 +8,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import ENTRY_NORMAL
 from etcdkit.server.datadir.decide import refuse_lost_link
 from etcdkit.server.datadir.facts import Facts, State
-from etcdkit.server.datadir.inspect import inspect, is_import_of_log, read_store
+from etcdkit.server.datadir.inspect import is_import_of_log, read_store
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.mismatch import find_mismatch
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
@@ -18,6 +18,7 @@ from etcdkit.server.repair.findings import Entries, Uncertain
 from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.trust import Trust
+from etcdkit.server.upgrade.recognise import find_ambiguity, inspect
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.schema import buckets
 
@@ -139,6 +140,7 @@ def _tie_to_log(facts: Facts, candidates: list[CandidateState]) -> list[Candidat
         database.member_ids = set()  # the removed members alone do not show another cluster
     if database.state == State.TOO_NEW:
         raise StartRefusal(Reason.TOO_NEW, database.error)
+    facts.ambiguity = find_ambiguity(facts)
     if refusal := find_mismatch(facts):
         raise refusal
     return candidates

@@ -44,6 +44,7 @@ from etcdkit.server.repair.log_replay import changes_database, find_learner_doub
 from etcdkit.server.repair.member_remains import CandidateState, MemberRemains, read_member
 from etcdkit.server.repair.rebuild import rebuild
 from etcdkit.server.repair.trust import Level
+from etcdkit.server.upgrade import old_layout
 from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members.membership import VERSION_PATH
 from etcdkit.state.members.roster import merge_rosters
@@ -105,7 +106,7 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
     `apply_uncertain`: also apply the entries whose result is not known.
     """
     with ExitStack() as stack:
-        stack.enter_context(data_dir.lock())
+        stack.enter_context(old_layout.lock(data_dir))
         member = read_member(data_dir)
         # A new name: what is there may be left from a killed rescue, or belong to the operator.
         scratch = Path(tempfile.mkdtemp(prefix=f"{scratch.name}.", dir=scratch.parent))

@@ -7,19 +7,19 @@ from etcdkit.base.log import log_info
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.upgrade import old_layout
-from etcdkit.server.upgrade.old_store import OldStoreReader, open_environment
+from etcdkit.server.upgrade.old_store import LMDB_1_FORMAT, OldStoreReader, open_environment
 from etcdkit.storage.backend.pages.file_format import read_format
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.schema import buckets
 
 
 def is_due(data_dir: DataDir) -> bool:
-    return read_format(data_dir.db) == old_layout.LMDB_1_FORMAT
+    return read_format(data_dir.db) == LMDB_1_FORMAT
 
 
 def count_bytes(reader: OldStoreReader) -> int:
     """Return the room that this step needs."""
-    return reader.used_bytes() if read_format(reader.path) == old_layout.LMDB_1_FORMAT else 0
+    return reader.used_bytes() if read_format(reader.path) == LMDB_1_FORMAT else 0
 
 
 def run(facts: Facts, log: logging.Logger) -> None:

@@ -16,6 +16,7 @@ from etcdkit.base.log import log_info
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.upgrade import old_layout
+from etcdkit.server.upgrade.recognise import find_second_database
 
 
 def is_due(data_dir: DataDir) -> bool:
@@ -27,7 +28,7 @@ def run(facts: Facts, log: logging.Logger) -> None:
     if facts.database.path == data_dir.db:
         return
     data_dir.make()
-    if facts.second is not None:  # the bbolt file that the store was made from
+    if find_second_database(facts):  # the bbolt file that the store was made from
         data_dir.db.replace(data_dir.imported_db)
     _move(data_dir, facts.database)
     log_info(log, "moved the store of an earlier release", path=str(data_dir.db))

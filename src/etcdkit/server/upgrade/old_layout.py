@@ -2,6 +2,7 @@
 
 member/store/current           JSON: the NUMBER in use (`generation`), and its schema: 1 has no checksums
 member/store/NUMBER/data.mdb   the store; unfinished while a file `building` is beside it
+member/store/lock              a running member locks this, and not the store's file
 member/store/marked            0.4: the store's ID. `snap/db` was gone when it was written, so such a file is new
 member/snap/keys-are-in-store  0.4: that ID again
 member/replaced-*/             a data directory with a store whose `snap` a script had replaced
@@ -13,7 +14,7 @@ import json
 import os
 import tempfile
 import time
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -23,34 +24,53 @@ from etcdkit.base.invariant import TooNew
 from etcdkit.server.datadir.facts import DatabaseFacts, LogFacts, State
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import is_same_id, read_id_file
-from etcdkit.storage.backend.pages.file_format import read_format
+from etcdkit.server.upgrade.old_store import LMDB_1_FORMAT
+from etcdkit.storage.backend.pages.file_format import is_lmdb, read_format
 from etcdkit.storage.backend.store_version import check_schema
 from etcdkit.storage.files import make_directory, storage_errors
 
 _STORE: Final = "store"
 _DATA: Final = "data.mdb"
+_LOCK: Final = "lock"
 _POINTER: Final = "current"
 _STORE_MARK: Final = "marked"
 _SNAP_MARK: Final = "keys-are-in-store"
 _SCHEMA_WITHOUT_CHECKSUMS: Final = 1
-# Early releases took py-lmdb's default, which may be this file format of LMDB 1.0.
-LMDB_1_FORMAT: Final = 3
 
 
-def choose_database(data_dir: DataDir, db: DatabaseFacts, log: LogFacts) -> tuple[DatabaseFacts, DatabaseFacts | None]:
-    """Return the member's database, `db` or an old store, and a second one that it does not clearly replace."""
+def lock(data_dir: DataDir, *, with_db: bool = True) -> AbstractContextManager[None]:
+    """As `DataDir.lock`, and also against a member of an earlier release whose --wal-dir is not known."""
+    return data_dir.lock(with_db=with_db, more=[folder_of(data_dir) / _LOCK])
+
+
+def lock_files(data_dir: DataDir) -> list[Path]:
+    """Return the files that a running member of any release has locked. Raise StorageError."""
+    return data_dir.lock_files([folder_of(data_dir) / _LOCK])
+
+
+def choose_database(data_dir: DataDir, db: DatabaseFacts, log: LogFacts) -> DatabaseFacts:
+    """Return an old store, unless `db` clearly replaces it."""
     old = find_store(data_dir)
     if old is None:
         if db.is_intact and not db.is_bolt:  # an offline command may have moved it
             db.store_id = db.store_id or _read_id(folder_of(data_dir))
-        return db, None
+        return db
     if db.state == State.ABSENT or not exists(db.path):
-        return old, None
+        return old
     if db.is_bolt:
         is_new = bool(old.store_id) or log.is_just_restored  # early releases left the file there after its import
     else:
         is_new = not old.is_intact or db.path.samefile(old.path)  # only the cleanup after the move is left
-    return (db, None) if is_new else (old, db)
+    return db if is_new else old
+
+
+def find_store_file(data_dir: DataDir) -> Path | None:
+    """Return the file of a store in either layout, without any lock or check: its member may be running."""
+    if is_lmdb(data_dir.db):
+        return data_dir.db
+    with storage_errors(f"cannot read {data_dir.path}"):
+        old = find_store(data_dir)
+    return old.path if old else None
 
 
 def find_store(data_dir: DataDir) -> DatabaseFacts | None:
@@ -170,7 +190,7 @@ def clean_up(data_dir: DataDir) -> None:
         for version in list_matching(folder, "[0-9]" * 8):
             if int(version.name) <= current or exists(version / "building"):
                 _remove(version, (_DATA, f"{_DATA}-lock", "lock.mdb", "building"))
-    _remove(folder, (_STORE_MARK, data_dir.old_store_lock.name, _POINTER))
+    _remove(folder, (_STORE_MARK, _LOCK, _POINTER))
 
 
 def _remove(folder: Path, names: tuple[str, ...]) -> None:

@@ -10,7 +10,6 @@ from typing import Any, Final
 import lmdb
 
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.server.upgrade.old_layout import LMDB_1_FORMAT
 from etcdkit.storage.backend.checksums.blocks import DATABASE
 from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.damage import StoreDamaged
@@ -21,7 +20,9 @@ from etcdkit.storage.backend.reader import CHUNK_ITEMS, Item
 from etcdkit.storage.backend.store_version import StoreFolder, database_bytes, lmdb_errors
 from etcdkit.storage.schema import buckets
 
-# py-lmdb's `lib_version` for LMDB_1_FORMAT.
+# Early releases took py-lmdb's default, which may be this file format of LMDB 1.0.
+LMDB_1_FORMAT: Final = 3
+# py-lmdb's `lib_version` for it.
 _LMDB_1_ENGINE: Final = 1
 
 

@@ -36,12 +36,11 @@ from etcdkit.pb.raft_values import Snapshot
 from etcdkit.server.datadir.act import check_unchanged
 from etcdkit.server.datadir.decide import decide_by_files
 from etcdkit.server.datadir.facts import Facts
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.mismatch import find_two_databases
 from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.upgrade import add_checksums, convert_lmdb, finish_move, merge_record, move_store, old_layout
 from etcdkit.server.upgrade.old_store import OldStoreReader
+from etcdkit.server.upgrade.recognise import find_second_database, inspect
 from etcdkit.storage.file_system import IS_LOCKED, lock_error
 from etcdkit.storage.files import storage_errors
 
@@ -97,8 +96,8 @@ def _run(steps: list[Step], facts: Facts, log: logging.Logger) -> None:
 def _may_change_store(facts: Facts, *, is_log_known: bool) -> bool:
     if not is_log_known:
         # Only the log tells a restored `db` from one that was left behind after its import.
-        is_clear = facts.second is None or facts.log.is_intact
-        return facts.needs_upgrade and is_clear and not find_two_databases(facts)
+        is_clear = facts.log.is_intact or not find_second_database(facts)
+        return facts.needs_upgrade and is_clear and not facts.ambiguity
     # `finish_move` sets later `.snap` files aside.
     return isinstance(decide_by_files(replace(facts, unrecorded_snapshot=Snapshot())), Plan)
 
@@ -130,9 +129,9 @@ def _locking(data_dir: DataDir) -> Iterator[None]:
             if error.errno not in IS_LOCKED:
                 raise lock_error(data_dir.member, error) from error
             raise InUse(f"{data_dir.path} is in use: another process is upgrading it") from error
-        with data_dir.lock():
+        with old_layout.lock(data_dir):
             pass  # no member has the store open. The steps lock that file themselves
-        with data_dir.lock(with_db=False):
+        with old_layout.lock(data_dir, with_db=False):
             yield
     finally:
         os.close(descriptor)

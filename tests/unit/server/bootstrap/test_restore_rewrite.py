@@ -9,8 +9,8 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.server.bootstrap import restore_rewrite
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.bootstrap.restore_record import Participant, RestoreOutcome, load_restore_record
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.storage.bolt.reader import BoltReader
 from tests.support.server.members import serve, utl
 

@@ -14,10 +14,10 @@ from etcdkit.admin.advice import report_of
 from etcdkit.cli.common.exits import Exit
 from etcdkit.server.datadir.act import prepare_store
 from etcdkit.server.datadir.decide import decide
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.refusal import Reason
 from etcdkit.server.repair.rescue import rescue
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.storage.backend.backend import Backend
 from tests.support.server.members import SAME_MEMBER, follow, read_keys, serve, utl
 from tests.support.storage.stored import change_in_place, open_migrated, write_schema

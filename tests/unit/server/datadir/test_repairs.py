@@ -7,13 +7,13 @@ import pytest
 
 from etcdkit.admin.advice import COMPLETE, report_of
 from etcdkit.base.invariant import StorageError
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database
 from etcdkit.server.datadir.refusal import StartRefusal
 from etcdkit.server.datadir.store_id import read_id_file
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.server.repair.rescue import rescue
+from etcdkit.server.upgrade.recognise import inspect
 from tests.support.server.members import follow, serve, utl
 
 pytestmark = pytest.mark.slow(order=5)

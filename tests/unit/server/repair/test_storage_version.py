@@ -7,9 +7,9 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb import raft_internal_pb2, rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, HardState
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.storage_version import MigrationRefused, Version, detect_version, migrate
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets, meta

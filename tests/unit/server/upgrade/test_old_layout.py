@@ -18,12 +18,12 @@ from etcdkit.cli.etcdutl.command.hashkv import hash_file
 from etcdkit.pb.raft_values import Snapshot
 from etcdkit.server.datadir.act import prepare_store
 from etcdkit.server.datadir.decide import decide
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.server.datadir.refusal import Reason
 from etcdkit.server.datadir.store_id import digest_of_file
 from etcdkit.server.repair.rescue import rescue
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.server.upgrade.steps import upgrade
 from etcdkit.storage.snap import Snapshotter
 from tests.support.server.members import files_of, follow, read_keys, serve, utl

@@ -16,11 +16,11 @@ from etcdkit.base.invariant import InUse, StorageError
 from etcdkit.base.log import silent_logger
 from etcdkit.server.datadir.act import prepare_store
 from etcdkit.server.datadir.decide import decide
-from etcdkit.server.datadir.inspect import find_store_file, inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import plan_start
 from etcdkit.server.datadir.refusal import Reason
-from etcdkit.server.upgrade.old_layout import has_checksums, mark_without_checksums
+from etcdkit.server.upgrade.old_layout import find_store_file, has_checksums, mark_without_checksums
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.server.upgrade.steps import upgrade
 from etcdkit.storage.backend.pages.file_format import read_format
 from tests.support.server.members import files_of, serve, utl

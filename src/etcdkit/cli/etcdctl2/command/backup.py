@@ -9,8 +9,8 @@ from etcdkit.cli.etcdctl2.backup import IgnoredEntry, copy_member, make_empty_fo
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure
 from etcdkit.cli.etcdctl2.output import print_error
 from etcdkit.cli.etcdctl2.session import V2Session
-from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.upgrade.old_layout import find_store_file, lock_files
 
 
 def run(session: V2Session) -> None:
@@ -26,7 +26,7 @@ def run(session: V2Session) -> None:
         for folder in (source.snap, source.wal):
             os.listdir(folder)
         if with_v3:
-            for lock in source.lock_files() if find_store_file(source) else [source.db]:
+            for lock in lock_files(source) if find_store_file(source) else [source.db]:
                 wait_unlocked(str(lock), on_wait=lambda: _log(f"waiting to acquire lock on {source.db}"))
         copy_member(source, target, with_v3=with_v3, on_ignored=_log_ignored)
     except (OSError, StorageError) as error:

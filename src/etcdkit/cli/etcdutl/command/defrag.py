@@ -16,9 +16,9 @@ from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdutl.database_file import wait_for_lock
 from etcdkit.cli.etcdutl.session import OfflineSession
-from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database_to_rewrite, rewriting_database
+from etcdkit.server.upgrade.old_layout import find_store_file, lock_files
 from etcdkit.storage.backend.offline import StoreSize, defragment_store
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import defragment_bolt
@@ -35,7 +35,7 @@ def run(session: OfflineSession) -> None:
 def defragment(data_dir: str, lock_seconds: float = inf) -> None:
     """Defragment the database of a data directory; wait if a member has it open."""
     directory = DataDir(Path(data_dir))
-    for lock in directory.lock_files() if find_store_file(directory) else [directory.db]:
+    for lock in lock_files(directory) if find_store_file(directory) else [directory.db]:
         wait_for_lock(str(lock), lock_seconds, lambda: print_error(WAITING.format(directory.db)))
     with rewriting_database(directory, print_error):
         database = get_database_to_rewrite(directory)

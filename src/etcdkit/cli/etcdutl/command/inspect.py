@@ -15,11 +15,11 @@ from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.datadir.decide import decide
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.plan import Action
 from etcdkit.server.datadir.refusal import StartRefusal
 from etcdkit.server.datadir.repairs import Repair, RepairStep, can_rebuild, describe_guards
+from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.storage.schema import buckets, records
 
 Fields = dict[str, object]

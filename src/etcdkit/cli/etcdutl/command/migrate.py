@@ -15,10 +15,10 @@ from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdutl.database_file import wait_closed
 from etcdkit.cli.etcdutl.session import OfflineSession
-from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import rewriting_database
 from etcdkit.server.repair.storage_version import OLDEST, MigrationRefused, Version, migrate
+from etcdkit.server.upgrade.old_layout import find_store_file
 
 TOO_OLD: Final = "failed to detect storage version. Please make sure you are using data dir from etcd v3.5 and older"
 # The lines of the source at which etcd writes these messages.
