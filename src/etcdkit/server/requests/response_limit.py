@@ -21,9 +21,9 @@ from etcdkit.base.host.memory_limit import UNLIMITED_BYTES
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.answer import SLICE_KVS, Answer, Steps
 from etcdkit.state.mvcc.range_query import RangeQuery
-from etcdkit.state.mvcc.response_size import choose_ranges_steps, list_ranges, measure_steps
+from etcdkit.state.mvcc.response_size import find_range, measure_steps
 from etcdkit.state.mvcc.store import Store
-from etcdkit.state.mvcc.txn_plan import TxnPlan, walk_steps
+from etcdkit.state.mvcc.txn_plan import RANGE, Op, TxnPlan, walk_steps
 
 # A read is measured once it has built this part of the limit. To build more would take the room of other requests.
 MEASURED_FROM_SHARE: Final = 0.25
@@ -41,11 +41,9 @@ class ResponseLimit:
     def guard_steps(self, steps: Steps[Answer], request: RangeRequest | TxnPlan, built_bytes: int) -> Steps[Answer]:
         """Run the rest of a read, which has `built_bytes` already. Raise EtcdError if its response cannot fit."""
         counters = self._store.counters
-        query = RangeQuery(request) if isinstance(request, RangeRequest) else None
-        if query is not None and query.needs_values:  # it holds its values before it builds anything
+        is_unmeasured = not (isinstance(request, RangeRequest) and RangeQuery(request).needs_values)
+        if not is_unmeasured:  # a sort by value holds its values before it builds anything
             yield from self.check_steps(request)
-        # The measurement of a sorted range with a limit is only an estimate.
-        is_unmeasured = query is None or not (query.needs_values or (query.is_sorted and query.limit))
         while True:
             listed_before = counters.listed_bytes
             try:
@@ -64,11 +62,9 @@ class ResponseLimit:
     def doubt_steps(self, request: RangeRequest | TxnPlan) -> Steps[bool]:
         """Return whether the response could be too large, with any outcome of the compares. It reads no values."""
         if isinstance(request, RangeRequest):
-            return self._bound_bytes([request]) > self.bytes_max
+            return self._bound_bytes([Op(RANGE, request)]) > self.bytes_max
         sizes: list[int] = []
-        yield from walk_steps(
-            request, lambda plan: sizes.append(self._bound_bytes(list_ranges(plan.success + plan.failure)))
-        )
+        yield from walk_steps(request, lambda plan: sizes.append(self._bound_bytes(plan.success + plan.failure)))
         return sum(sizes) > self.bytes_max
 
     def check_steps(self, request: RangeRequest | TxnPlan) -> Steps[None]:
@@ -79,14 +75,11 @@ class ResponseLimit:
                 yield from steps
 
     def _measure_steps(self, request: RangeRequest | TxnPlan) -> Steps[None]:
-        view, size = self._store.open_view(SLICE_KVS), 0
-        for each in [request] if isinstance(request, RangeRequest) else (yield from choose_ranges_steps(view, request)):
-            size += yield from measure_steps(view, each, self.bytes_max - size)
-            self._check_size(size)
+        self._check_size((yield from measure_steps(self._store.open_view(SLICE_KVS), request, self.bytes_max)))
 
-    def _bound_bytes(self, ranges: list[RangeRequest]) -> int:
+    def _bound_bytes(self, ops: list[Op]) -> int:
         view, size = self._store.open_view(SLICE_KVS), 0
-        for each in ranges:
+        for each in filter(None, map(find_range, ops)):
             count = view.count_walked(each.key, each.range_end, each.revision if each.revision > 0 else view.revision)
             count = min(count, each.limit) if each.limit > 0 else count
             size += min(count * self._value_bytes_max, self._get_stored_bytes())

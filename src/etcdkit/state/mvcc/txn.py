@@ -221,13 +221,17 @@ def _write_steps(
     key, range_end = op.request.key, b"" if op.kind == PUT else op.request.range_end
     view.spend(len(shared) // 16, 0)
     for name, (read, _) in list(shared.items()):
-        if _reaches(key, range_end, read.key) and _reaches(read.key, read.range_end, key):
+        if overlaps(key, range_end, read):
             del shared[name]
     if not range_end:
         content = _execute(view, op)
         return content if is_awaited else b""
     assert isinstance(view, SlicedWriteTxn)
     return (yield from view.delete_range_steps(op.request, is_awaited))
+
+
+def overlaps(key: bytes, range_end: bytes, read: RangeRequest) -> bool:
+    return _reaches(key, range_end, read.key) and _reaches(read.key, read.range_end, key)
 
 
 def _reaches(key: bytes, range_end: bytes, other: bytes) -> bool:
