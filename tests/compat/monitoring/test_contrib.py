@@ -157,6 +157,17 @@ def test_members_without_a_target_are_missed_but_restarts_are_not(tmp_path):
     check_rules(tmp_path, series, firing)
 
 
+def test_a_difference_between_members_fires_an_alert_until_it_is_gone(tmp_path):
+    values = {"equal": "0x10", "different": "0x5 1x5", "repaired": "1x5 0x5"}
+    series = {f'etcdkit_comparison_differs{{instance="a",member="{name}"}}': each for name, each in values.items()}
+    firing = {
+        "expr": 'count by (alertname, member) (ALERTS{alertstate="firing",severity="critical"})',
+        "eval_time": "10m",
+        "exp_samples": [{"labels": '{alertname="EtcdkitMembersDiffer",member="different"}', "value": 1}],
+    }
+    check_rules(tmp_path, series, firing)
+
+
 def check_rules(tmp_path, series, firing):
     promtool = need("prometheus", partial(find_program, "promtool"))
     inputs = [{"series": name, "values": values} for name, values in series.items()]

@@ -3,11 +3,13 @@
 import asyncio
 import threading
 from functools import partial
+from itertools import repeat
 
 import pytest
 
-from etcdkit.base.errors import NoSpace
+from etcdkit.base.errors import EtcdError, NoSpace
 from etcdkit.pb.rpc_pb2 import NOSPACE, CompactionRequest, PutRequest
+from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.volume_plan import Volumes
 from tests.support.event_loop import run, until
@@ -100,6 +102,28 @@ def test_the_quota_rises_with_its_volume_and_never_falls(tmp_path):
 
     with small_disk(tmp_path / "disk", 80 * MIB) as disk:
         run(scenario(disk))
+
+
+def test_the_hash_of_a_comparison_gives_way_to_the_guard(tmp_path, monkeypatch):
+    count_steps = Maintenance._count_steps
+    # As on a huge store, the hash does not end by itself.
+    monkeypatch.setattr(Maintenance, "_count_steps", lambda self, _, ask: count_steps(self, repeat(None), ask))
+
+    async def scenario():
+        async with guarded_server(tmp_path, 50) as (server, _):
+            upkeep = server.upkeep
+            await put(server, b"a", 1_900, 400)
+            hashing = asyncio.ensure_future(upkeep.hash_for_comparison(server.store.current_revision))
+            await until(lambda: upkeep.maintenance.hash_steps_total > 0)
+
+            await put(server, b"a", 1_900, 2 * KEPT_REVISIONS)
+            await until(lambda: upkeep.space.reclaimer.compactions_total > 0)
+
+            assert hashing.done()
+            with pytest.raises(EtcdError, match="has given way"):
+                await hashing
+
+    run(scenario())
 
 
 def test_far_below_the_quota_nothing_is_removed(tmp_path):
