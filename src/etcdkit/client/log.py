@@ -7,6 +7,8 @@ from functools import cache
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
+from etcdkit.base.throttle import Throttle
+
 if TYPE_CHECKING:
     import logging
 
@@ -36,11 +38,10 @@ class Reminder:
 
     def __init__(self, logger_name: str) -> None:
         self._logger_name = logger_name
-        self._next_at = monotonic()
+        self._throttle = Throttle(REMINDER_SECONDS)
 
     def warn(self, text: str, *arguments: object) -> None:
-        if monotonic() >= self._next_at:
-            self._next_at = monotonic() + REMINDER_SECONDS
+        if self._throttle.allow(monotonic()):
             visible_logger(self._logger_name).warning(text, *arguments)
 
 

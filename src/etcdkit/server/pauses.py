@@ -28,6 +28,7 @@ from typing import Final
 
 from etcdkit.base.log import Duration, log_warn
 from etcdkit.base.loop.isolation import isolated
+from etcdkit.base.throttle import Throttle
 from etcdkit.server.core_wait import CoreWait
 from etcdkit.server.metrics.histogram import Histogram
 from etcdkit.server.metrics.source import PAUSE_BUCKETS, Histograms
@@ -52,7 +53,8 @@ class Pauses:
         self._histograms = histograms  # those that /metrics shows
         self._log = log
         self._clock = clock
-        self._logged: dict[str, tuple[float, float]] = {}  # by work: the time of its last line, and the pause in it
+        self._throttle = Throttle(LOGGED_SECONDS)
+        self._logged_seconds: dict[str, float] = {}  # by work: the pause in its last line
         self.total_seconds = 0.0  # of all pauses
         self.next_tick_at = 0.0  # loop time at which a periodic task wakes the member; the watchdog checks then, too
 
@@ -71,10 +73,8 @@ class Pauses:
         if (work,) not in self._histograms:
             self._histograms[(work,)] = Histogram(PAUSE_BUCKETS)
         self._histograms[(work,)].observe(seconds)
-        now = self._clock()
-        logged_at, logged_seconds = self._logged.get(work, (now, 0.0))
-        if now - logged_at < LOGGED_SECONDS and seconds < WORSE_FACTOR * logged_seconds:
-            return
-        self._logged[work] = (now, seconds)
-        place = {"where": where} if where else {}
-        log_warn(self._log, text, work=work, took=Duration(seconds), **place)
+        is_worse = seconds >= WORSE_FACTOR * self._logged_seconds.get(work, 0.0)
+        if self._throttle.allow(self._clock(), work, is_new=is_worse):
+            self._logged_seconds[work] = seconds
+            location = {"where": where} if where else {}
+            log_warn(self._log, text, work=work, took=Duration(seconds), **location)

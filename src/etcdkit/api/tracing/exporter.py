@@ -21,6 +21,7 @@ from opentelemetry.sdk.trace.sampling import ALWAYS_ON
 
 from etcdkit.api.tracing.variables import read_compression, read_number
 from etcdkit.base.log import log_warn
+from etcdkit.base.throttle import Throttle
 
 # How long a stop waits for the collector to take the last spans.
 FLUSH_SECONDS: Final = 2.0
@@ -103,9 +104,8 @@ class _SdkWarnings(logging.Handler):
     def __init__(self, log: logging.Logger) -> None:
         super().__init__(logging.WARNING)
         self._log = log
-        self._silent_until = 0.0
+        self._throttle = Throttle(WARNING_PAUSE_SECONDS)
 
     def emit(self, record: logging.LogRecord) -> None:
-        if monotonic() >= self._silent_until:
-            self._silent_until = monotonic() + WARNING_PAUSE_SECONDS
+        if self._throttle.allow(monotonic()):
             log_warn(self._log, "distributed tracing error", error=record.getMessage())

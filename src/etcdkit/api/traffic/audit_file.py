@@ -25,6 +25,7 @@ from etcdkit.base.disk.space import RESERVE_BYTES, check_room
 from etcdkit.base.log import log_warn
 from etcdkit.base.log.output import STDERR, STDOUT, Output, StreamOutput
 from etcdkit.base.log.rotation import LogRotation, RotatingFile
+from etcdkit.base.throttle import Throttle
 
 # About 100,000 lines: three seconds of a member under full load.
 QUEUED_BYTES_MAX: Final = 16 << 20
@@ -51,7 +52,7 @@ class AuditFile:
         self._thread: threading.Thread | None = None
         # Of the event loop.
         self._added_bytes = self._added_lines = self.overflowed_lines = self._warned_lines = 0
-        self._warned_at = -WARNING_SECONDS
+        self._throttle = Throttle(WARNING_SECONDS)
         # Of the thread.
         self._handled_bytes = self._handled_lines = self.failed_lines = self._noted_lines = 0
         self._error = ""
@@ -76,22 +77,21 @@ class AuditFile:
             self._queue.put((batch, lines))
 
     def report_drops(self, now: float) -> None:
-        if now >= self._warned_at + WARNING_SECONDS and self._maybe_warn(self.dropped_total):
-            self._warned_at = now
+        if self.dropped_total > self._warned_lines and self._throttle.allow(now):
+            self._report(self.dropped_total)
 
     def close(self) -> None:
         thread, self._thread = self._thread, None
         if thread is not None:
             self._queue.put(None)
             thread.join(CLOSE_SECONDS)
-            self._maybe_warn(self.dropped_total + self._added_lines - self._handled_lines)
+            self._report(self.dropped_total + self._added_lines - self._handled_lines)
 
-    def _maybe_warn(self, dropped_total: int) -> bool:
+    def _report(self, dropped_total: int) -> None:
         dropped, self._warned_lines = dropped_total - self._warned_lines, dropped_total
         if dropped > 0:
             reason = self._error or "the disk is too slow"
             log_warn(self._log, "audit lines were dropped", path=str(self._path), dropped_lines=dropped, error=reason)
-        return dropped > 0
 
     # -- the thread
 

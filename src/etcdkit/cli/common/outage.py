@@ -13,6 +13,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.throttle import Throttle
 from etcdkit.cli.common.output import print_error
 from etcdkit.client.core.failure import Failure, classify, status_text
 
@@ -51,7 +52,7 @@ class OutageNotice:
         self._clock = clock
         self._quiet_until = None if self._has_time_limit else clock() + dial_seconds
         self._has_answered = False
-        self._printed_at = 0.0
+        self._throttle = Throttle(REPEAT_SECONDS)
         self._reasons: set[str] = set()
         self._tls_addresses: set[str] = set()
         self._leaderless: set[str] = set()
@@ -73,11 +74,11 @@ class OutageNotice:
         if now < self._quiet_until and not has_waited:
             return
         reason = error.reason or status_text(error.text)
-        if reason not in self._reasons and len(self._reasons) < REASONS_MAX:
+        is_new = reason not in self._reasons and len(self._reasons) < REASONS_MAX
+        if is_new:
             self._reasons.add(reason)
-        elif now < self._printed_at + REPEAT_SECONDS:
+        if not self._throttle.allow(now, is_new=is_new):
             return
-        self._printed_at = now
         is_plain = reason.rpartition(": ")[2] not in self._tls_addresses
         hint = _SCHEME_HINT if is_plain and not self._has_answered and reason.startswith(_CLOSED_REASONS) else ""
         print_error(f"{self._activity} is interrupted ({reason}{hint}); retrying\n")

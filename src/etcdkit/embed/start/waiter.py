@@ -3,10 +3,10 @@
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
-from math import inf
 from typing import Final
 
 from etcdkit.base.log import log_warn
+from etcdkit.base.throttle import Throttle
 
 # The pause between attempts grows: each one may cost the cluster a login and a refused entry.
 RETRY_SECONDS_FIRST: Final = 0.3
@@ -44,15 +44,15 @@ class Waiter:
     ) -> ResultT:
         """Run `step` until it raises no MustWait. `text` says what the member waits for."""
         clock, fields = asyncio.get_running_loop().time, {"advice": advice} if advice else {}
-        told, told_at, pause = "", -inf, min(RETRY_SECONDS_FIRST, pause_seconds_max)
+        logged, throttle, pause = "", Throttle(REMIND_SECONDS), min(RETRY_SECONDS_FIRST, pause_seconds_max)
         while True:
             try:
                 result = await step()
             except MustWait as reason:
                 self.set_status(". ".join(filter(None, [f"{text}: {reason}", advice])))
-                if str(reason) != told or clock() - told_at >= REMIND_SECONDS:
-                    told, told_at = str(reason), clock()
-                    log_warn(self._log, text, reason=told, **fields)
+                if throttle.allow(clock(), is_new=str(reason) != logged):
+                    logged = str(reason)
+                    log_warn(self._log, text, reason=logged, **fields)
             else:
                 self.set_status("")
                 return result

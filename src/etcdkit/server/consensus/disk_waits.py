@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Final
 
 from etcdkit.base.log import Duration, log_warn
+from etcdkit.base.throttle import Throttle
 from etcdkit.server.pauses import LOGGED_SECONDS, WAITING_SECONDS_MIN
 
 SYNC: Final = "sync of the log"
@@ -22,7 +23,7 @@ class DiskWaits:
     def __init__(self, log: logging.Logger, clock: Callable[[], float]) -> None:
         self._log = log
         self._clock = clock
-        self._logged_at: dict[str, float] = {}
+        self._throttle = Throttle(LOGGED_SECONDS)
 
     def note(self, queued_seconds: float, write_seconds: float, has_cut: bool) -> None:
         """Tell how long a write waited behind other jobs, and how long it took itself. The longer part is named."""
@@ -33,8 +34,5 @@ class DiskWaits:
             work = EARLIER_JOBS
         else:
             work = NEW_SEGMENT if has_cut else SYNC
-        now = self._clock()
-        if now - self._logged_at.get(work, -LOGGED_SECONDS) < LOGGED_SECONDS:
-            return
-        self._logged_at[work] = now
-        log_warn(self._log, "writes had to wait for the disk", work=work, took=Duration(seconds))
+        if self._throttle.allow(self._clock(), work):
+            log_warn(self._log, "writes had to wait for the disk", work=work, took=Duration(seconds))

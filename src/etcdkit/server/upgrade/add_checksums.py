@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from etcdkit.base.disk.files import sync_directory
 from etcdkit.base.log import log_info
+from etcdkit.base.throttle import Throttle
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.upgrade import old_layout
@@ -86,12 +87,11 @@ def _migrate(version: StoreVersion, log: logging.Logger) -> None:
             txn.put(MIGRATED_KEY, cursor.key() if cursor.last() else b"", db=version.checksums_db)
         count = sum(txn.stat(db)["entries"] for db in version.dbs)
         done = sum(total.count for total in ChecksumWriter(version, txn).verifier.totals)
-    log_at = 0.0
+    throttle = Throttle(PROGRESS_SECONDS)
     for bucket in buckets.ALL:
         while True:
-            if time.monotonic() >= log_at:
+            if throttle.allow(time.monotonic()):
                 log_info(log, "adding checksums to the store", records_done=done, records=count)
-                log_at = time.monotonic() + PROGRESS_SECONDS
             added = _step(version, bucket)
             if not added:
                 break
