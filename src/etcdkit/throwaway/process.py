@@ -14,8 +14,6 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base.host.system import is_stopped
-
 # The command for a member of ours. Any other one is the path of a program.
 OURS: Final = "etcd"
 # The pause between two looks at a process.
@@ -60,7 +58,7 @@ class Process:
     def pause(self) -> None:
         """Stop it as a machine that hangs; return when all its threads stand still."""
         self.send_signal(signal.SIGSTOP)
-        while self.poll() is None and not is_stopped(self.pid):
+        while not _ask({"is_stopped": self.pid})["is_stopped"]:
             time.sleep(LOOK_SECONDS)
 
     def resume(self) -> None:

@@ -240,10 +240,13 @@ class Ports(NamedTuple):
 
 
 def find_port_owners(wanted: Set[Ports], pids: Iterable[int]) -> dict[Ports, int]:
-    """Return which of the processes has each socket. No entry if none of them has."""
+    """Return which of the processes has each socket. No entry if none of them has.
+
+    The fixtures need this, and come with the client. psutil would add a C extension to each client's installation.
+    """
     if not IS_LINUX:
         return {ports: pid for pid in pids for ports in _list_ports_by_lsof(pid) if ports in wanted}
-    with open("/proc/self/net/tcp") as table:  # systemd's ProcSubset=pid hides /proc/net
+    with open("/proc/self/net/tcp") as table:
         # Both ports, and the inode. The bytes of the address are in reverse order.
         found = re.findall(r"(?m)^ *\d+: 0100007F:(\w{4}) \w{8}:(\w{4}) (?:\S+ +){6}(\d+)", table.read())
     sockets = {
@@ -358,20 +361,6 @@ def list_process_group(group: int) -> list[int]:
             if os.getpgid(pid) == group:
                 pids.append(pid)
     return pids
-
-
-def is_stopped(pid: int) -> bool:
-    """Return whether SIGSTOP has stopped all threads of a process. The fallback sees only the process as a whole."""
-    if not IS_LINUX:
-        return _read_output("ps", "-o", "state=", "-p", str(pid)).strip().startswith("T")
-    try:
-        for thread in os.listdir(f"/proc/{pid}/task"):
-            with open(f"/proc/{pid}/task/{thread}/stat") as stat:
-                if stat.read().rpartition(")")[2].split()[0] not in "TZX":
-                    return False
-    except FileNotFoundError, ProcessLookupError:  # a thread has ended meanwhile
-        return False
-    return True
 
 
 def is_mount_point(path: str | os.PathLike[str]) -> bool:

@@ -6,6 +6,7 @@ JSON object per line, and answers each with one line:
     {"start": ["etcd", "--name=a", ...], "log": "/tmp/x/a.log", "is_small": true}    -> {"pid": 4711}
     {"signal": 9, "pid": 4711}                                     -> {}
     {"poll": 4711}                                                 -> {"code": null}, or the exit code, -9 for a signal
+    {"is_stopped": 4711}                                           -> {"is_stopped": true}
 
 Rules
   * A command that begins with `etcd` is ours, and runs in the forked process; any other one is the path of a program.
@@ -68,6 +69,8 @@ class Launcher:
         if "signal" in request:
             self._signal(request["pid"], request["signal"])
             return {}
+        if "is_stopped" in request:
+            return {"is_stopped": self._is_stopped(request["is_stopped"])}
         return {"code": self._poll(request["poll"])}
 
     def _start(self, command: Sequence[str], request: dict[str, Any]) -> int:
@@ -99,6 +102,11 @@ class Launcher:
                 os.killpg(pid, number)
         else:
             os.kill(pid, number)
+
+    def _is_stopped(self, pid: int) -> bool:
+        """Return whether all its threads have stopped, or it has ended."""
+        options = os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT
+        return self._poll(pid) is not None or os.waitid(os.P_PID, pid, options) is not None
 
     def _poll(self, pid: int) -> int | None:
         if self._codes[pid] is None:

@@ -44,6 +44,8 @@ def set_process_name() -> None:
 
     The script's path stays, as the first argument: scripts may look for that, too. Python works with its own copy of
     the arguments. Where /proc does not allow the change, the member runs under Python's name.
+
+    The library setproctitle joins the arguments into one, puts them into the name too, and erases /proc/PID/environ.
     """
     if os.path.basename(sys.argv[0]) == "__main__.py":
         return  # `python -m etcdkit` was called by Python's name
