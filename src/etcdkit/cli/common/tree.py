@@ -75,6 +75,11 @@ class Command:
         self.argument_count = argument_count  # etcdutl: another number is refused, with the usage
         self.is_addition = is_addition  # etcd lacks it, so it takes no abbreviation away: `us` means `user`
 
+    @property
+    def own_flags(self) -> list[CommandFlag]:
+        """Its flags and `--help`, without those that it inherits."""
+        return [*self.flags, CommandFlag("help", BOOL, "false", f"help for {self.name}", shorthand="h")]
+
     def run(self, session: CommandSession) -> None:
         """Import its function, and call it. Raise Exit for every failure."""
         if self.deprecated:

@@ -10,9 +10,10 @@ from collections.abc import Coroutine, Sequence
 from typing import Final
 
 from etcdkit.base.log import build_logger, close_logger, log_info, log_warn
-from etcdkit.cli.common.flag_usage import flag_lines
-from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagError, FlagSet, ParsedFlags
+from etcdkit.cli.common.cobra_usage import usage_text
+from etcdkit.cli.common.flags import FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.common.signals import exit_on_interrupt
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcd.proxy_table import GATEWAY_DETAILS, GATEWAY_FLAGS, GRPC_PROXY_DETAILS, GRPC_PROXY_FLAGS
 from etcdkit.embed.settings.errors import StartError
 
@@ -23,46 +24,36 @@ GATEWAY: Final = "gateway"
 GRPC_PROXY: Final = "grpc-proxy"
 START: Final = "start"
 
-
-class Proxy:
-    """One of the two sub-commands. `title` is its name in help texts, and `details` has its rules."""
-
-    __slots__ = ("name", "title", "details", "flags")
-
-    def __init__(self, name: str, title: str, details: str, flags: Sequence[CommandFlag]) -> None:
-        self.name = name
-        self.title = title
-        self.details = details
-        self.flags = flags
-
-
-PROXIES: Final = {
-    GATEWAY: Proxy(GATEWAY, "the gateway", GATEWAY_DETAILS, GATEWAY_FLAGS),
-    GRPC_PROXY: Proxy(GRPC_PROXY, "the grpc proxy", GRPC_PROXY_DETAILS, GRPC_PROXY_FLAGS),
-}
+# The command `start` of each proxy.
+PROXIES: Final = frozendict(
+    {
+        GATEWAY: Command(START, "", "start the gateway", details=GATEWAY_DETAILS, flags=GATEWAY_FLAGS),
+        GRPC_PROXY: Command(START, "", "start the grpc proxy", details=GRPC_PROXY_DETAILS, flags=GRPC_PROXY_FLAGS),
+    }
+)
 
 
 def run_proxy(arguments: Sequence[str]) -> int:
     """Run `etcd gateway ...` or `etcd grpc-proxy ...`; `arguments` begins with the program's name."""
-    proxy = PROXIES[arguments[1]]
-    words = list(arguments[2:])
-    is_start = _take_start(words, proxy)
-    flags = (*(proxy.flags if is_start else ()), _help_flag(START if is_start else proxy.name))
-    page = _start_page(proxy, flags) if is_start else _group_page(proxy, flags)
+    _, proxy, *words = arguments
+    start = PROXIES[proxy]
+    path = [Command("etcd", "", ""), Command(proxy, "", f"{proxy} related command", children=[start])]
+    if _take_start(words):
+        path.append(start)
+    command = path[-1]
     try:
-        parsed = FlagSet(flags).parse(words)
+        parsed = FlagSet(command.own_flags).parse(words)
     except FlagError as error:
         # As in etcd: cobra prints the error, and etcd's main prints it again.
-        print(f"Error: {error}\n{page}\n{error}", end="", file=sys.stderr)
+        print(f"Error: {error}\n{usage_text(path)}\n{error}", end="", file=sys.stderr)
         return EXIT_FAILED
-    if not is_start or parsed.boolean("help"):
-        summary = f"start {proxy.title}\n\n{proxy.details}" if is_start else f"{proxy.name} related command"
-        print(f"{summary}\n\n{page}", end="")
+    if command is not start or parsed.boolean("help"):
+        print("\n\n".join(filter(None, [command.summary, command.details, usage_text(path)])), end="")
         return EXIT_OK
     return _serve(proxy, parsed, arguments)
 
 
-def _take_start(words: list[str], proxy: Proxy) -> bool:
+def _take_start(words: list[str]) -> bool:
     """Remove `start` if it is the first word that is not a flag; return whether it was there."""
     at = 0
     while at < len(words) and words[at].startswith("-") and words[at] != "--":
@@ -74,14 +65,14 @@ def _take_start(words: list[str], proxy: Proxy) -> bool:
     return False
 
 
-def _serve(proxy: Proxy, flags: ParsedFlags, arguments: Sequence[str]) -> int:
+def _serve(proxy: str, flags: ParsedFlags, arguments: Sequence[str]) -> int:
     import uvloop
 
-    log = build_logger(level="debug" if proxy.name == GRPC_PROXY and flags.boolean("debug") else "info")
+    log = build_logger(level="debug" if proxy == GRPC_PROXY and flags.boolean("debug") else "info")
     log_info(log, "Running: ", args=list(arguments))
     exit_on_interrupt()
     try:
-        work = _start_gateway(flags, log) if proxy.name == GATEWAY else _start_grpc_proxy(flags, log)
+        work = _start_gateway(flags, log) if proxy == GATEWAY else _start_grpc_proxy(flags, log)
         uvloop.run(work)
     except (StartError, OSError) as error:
         _complain(error)
@@ -124,26 +115,3 @@ def _complain(error: Exception) -> None:
         print(error, end="")
     else:
         print(error, file=sys.stderr)
-
-
-# -- help pages like cobra's
-
-
-def _help_flag(name: str) -> CommandFlag:
-    return CommandFlag("help", BOOL, "false", f"help for {name}", "h")
-
-
-def _group_page(proxy: Proxy, flags: Sequence[CommandFlag]) -> str:
-    command = f"etcd {proxy.name} [command]"
-    return (
-        f"Usage:\n  {command}\n\nAvailable Commands:\n  start       start {proxy.title}\n\n{_flags_text(flags)}\n"
-        f'Use "{command} --help" for more information about a command.\n'
-    )
-
-
-def _start_page(proxy: Proxy, flags: Sequence[CommandFlag]) -> str:
-    return f"Usage:\n  etcd {proxy.name} start [flags]\n\n{_flags_text(flags)}"
-
-
-def _flags_text(flags: Sequence[CommandFlag]) -> str:
-    return "\n".join(["Flags:", *flag_lines(flags), ""])

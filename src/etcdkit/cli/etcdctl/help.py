@@ -10,7 +10,7 @@ from etcdkit.base.version import CLUSTER_VERSION, RELEASE, VERSION
 from etcdkit.cli.common.flags import BOOL, STRING, STRINGS, CommandFlag
 from etcdkit.cli.common.session import CommandSession
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
-from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of, inherited_flags, own_flags
+from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of, inherited_flags
 
 API_VERSION: Final = CLUSTER_VERSION.rpartition(".")[0]
 TAB_COLUMNS: Final = 8
@@ -66,7 +66,7 @@ def usage_text(path: list[Command]) -> str:
     if command is ROOT:
         lines += ["", "OPTIONS:", *_flag_lines(flags_of(path))]
     else:
-        lines += ["", "OPTIONS:", *_flag_lines(own_flags(path))]
+        lines += ["", "OPTIONS:", *_flag_lines(command.own_flags)]
         lines += ["", "GLOBAL OPTIONS:", *_flag_lines(inherited_flags(path))]
     return "\n".join([*lines, "", ""])
 

@@ -15,8 +15,6 @@ from etcdkit.cli.etcdctl.table_keys import KEY_COMMANDS
 from etcdkit.cli.etcdctl.table_maintenance import CLUSTER_FLAG, DEFRAG, SNAPSHOT
 from etcdkit.cli.etcdctl.table_queue import QUEUE
 
-HELP_FLAG_SHORTHAND: Final = "h"
-
 GLOBAL_FLAGS: Final = (
     CommandFlag("auth-jwt-token", STRING, "", "token to authenticate with, instead of --user"),
     CommandFlag("cacert", STRING, "", "CA bundle (file) that the servers' certificates are verified with"),
@@ -533,12 +531,6 @@ ROOT: Final = Command(
 )
 
 
-def own_flags(path: list[Command]) -> list[CommandFlag]:
-    """Return only the flags of the last command, including `--help`."""
-    command = path[-1]
-    return [*command.flags, CommandFlag("help", BOOL, "false", f"help for {command.name}", HELP_FLAG_SHORTHAND)]
-
-
 def inherited_flags(path: list[Command]) -> list[CommandFlag]:
     """Return the flags that the last command inherits from its groups and from etcdctl itself."""
     return [*GLOBAL_FLAGS, CONTEXT_FLAG, *(flag for group in path[:-1] for flag in group.flags)]
@@ -546,7 +538,7 @@ def inherited_flags(path: list[Command]) -> list[CommandFlag]:
 
 def flags_of(path: list[Command]) -> list[CommandFlag]:
     """Return all flags of a command."""
-    return own_flags(path) + inherited_flags(path)
+    return path[-1].own_flags + inherited_flags(path)
 
 
 # The flags known before the command is found: enough to separate flags from commands.

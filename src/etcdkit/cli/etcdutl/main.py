@@ -76,9 +76,9 @@ def _help(path: list[Command]) -> str:
 
 
 def _usage(path: list[Command]) -> str:
-    from etcdkit.cli.etcdutl.help import usage_text
+    from etcdkit.cli.common.cobra_usage import usage_text
 
-    return usage_text(path)
+    return usage_text(path, GLOBAL_FLAGS)
 
 
 if __name__ == "__main__":

@@ -207,16 +207,9 @@ ROOT: Final = Command(
 )
 
 
-def own_flags(path: list[Command]) -> list[CommandFlag]:
-    """Return only the flags of the last command, including `--help`; for the root these are all."""
-    command = path[-1]
-    flags = [*command.flags, CommandFlag("help", BOOL, "false", f"help for {command.name}", shorthand="h")]
-    return [*flags, *GLOBAL_FLAGS] if len(path) == 1 else flags
-
-
 def flags_of(path: list[Command]) -> list[CommandFlag]:
     """Return all flags of a command."""
-    return own_flags(path) if len(path) == 1 else [*own_flags(path), *GLOBAL_FLAGS]
+    return [*path[-1].own_flags, *GLOBAL_FLAGS]
 
 
 # The flags known before the command is found: enough to separate flags from commands.

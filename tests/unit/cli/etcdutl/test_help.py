@@ -2,10 +2,10 @@
 
 import pytest
 
+from etcdkit.cli.common.cobra_usage import usage_text
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag
 from etcdkit.cli.common.tree import Command
-from etcdkit.cli.etcdutl.help import usage_text
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.cli.etcdutl.table import ROOT
 

@@ -1,6 +1,6 @@
 """etcdctl options: lists the flags that every command takes."""
 
-from etcdkit.cli.common.flag_usage import flag_lines
+from etcdkit.cli.common.cobra_usage import flag_lines
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
 
