@@ -17,7 +17,6 @@ PAGE = "docs/deploy/production.md"
 INSTALL_WHEEL, INSTALL = shell_blocks(PAGE, "2. Install")
 LINK, INSTALL_UNIT = re.split(r"(?m)^(?=install -D)", INSTALL)
 UPGRADE, ROLL_BACK = shell_blocks(PAGE, "Upgrade")
-(MAKE_LINK,) = shell_blocks("contrib/README.md", "Files of older releases")
 RESTORE = """etcdutl snapshot restore /var/lib/etcd-backup --revision 0 --data-dir /var/lib/etcd/restored
 chown -R etcd: /var/lib/etcd/restored
 systemctl stop etcd
@@ -193,19 +192,17 @@ def test_upgrade_and_rollback_by_the_link(guest):
         maps = guest.run("cat /proc/$(systemctl show --property=MainPID --value etcd)/maps")
         return set(re.findall(r"/opt/etcdkit[^/]*", maps))
 
-    # A copy stands in for an earlier release that was installed without a link.
-    new = guest.run("readlink /opt/etcdkit")
-    guest.run(f"rm /opt/etcdkit; cp -al {new} /opt/etcdkit; sed -i '1s|{new}|/opt/etcdkit|' /opt/etcdkit/bin/etcd*")
+    # A copy stands in for an earlier release.
+    new, old = guest.run("readlink /opt/etcdkit"), "/opt/etcdkit-old"
+    guest.run(f"cp -al {new} {old}; sed -i '1s|{new}|{old}|' {old}/bin/etcd*; ln -sfn {old} /opt/etcdkit")
     guest.run(INSTALL_UNIT + "systemctl start etcd")
     guest_ctl(guest, "put key old")
-    assert "cannot overwrite directory" in guest.run(f"new={new}\n{UPGRADE}", code=1)
 
-    guest.run(MAKE_LINK)
-    assert running() == {"/opt/etcdkit-old"}
+    assert running() == {old}
     guest.run(f"new={new}\n{UPGRADE}\n{UPGRADE}")  # a repetition must keep the way back
     assert running() == {new}
     guest.run(ROLL_BACK)
-    assert running() == {"/opt/etcdkit-old"}
+    assert running() == {old}
     assert guest_ctl(guest, "get key") == "key\nold"
 
 

@@ -28,7 +28,6 @@ ELSEWHERE: Final = {
     "sh docs/deploy/helm.md": "deploy/test_chart.py",
     "sh contrib/kubernetes/README.md": "deploy/test_chart.py",
     "sh contrib/README.md: From an older unit": "deploy/test_systemd.py",
-    "sh contrib/README.md: Files of older releases": "deploy/test_systemd.py",
     "sh docs/deploy/production.md": "e2e/manual/test_production.py",
     "sh docs/deploy/production.md: Upgrade": "deploy/test_systemd.py",
     "sh docs/deploy/production.md: From a package": "deploy/test_systemd.py",

@@ -1,6 +1,6 @@
 """Go's text formats, which users read and scripts parse: %q, strconv, white space, JSON strings, sizes.
 
-Durations are in `duration`, and the syntax of Go's `flag` package is in `go_flags`.
+Durations are in `duration`, and the syntax of Go's `flag` package is in `flags`.
 
 A Go string is any bytes. Here it is a str: UTF-8, with surrogate escapes for the other bytes. The locale never decides.
 """

@@ -41,7 +41,7 @@ def run_save(session: Session) -> None:
         raise Exit(INTERRUPTED, text)
     part = path + PART_SUFFIX
     log = PrintedLog()
-    # Upstream limits the download, too. That would fail large backups which earlier releases have completed.
+    # Upstream limits the download, too. Then a healthy backup fails once its store has grown large enough.
     has_limit = session.flags.is_given("command-timeout") and session.command_seconds > 0
     session.is_endless = not has_limit
     version = download(session, log, endpoints[0], part, session.command_seconds if has_limit else None)
