@@ -37,7 +37,7 @@ Shared:
     messages, access, relay, turns          requests, credentials, delays, and servers that take turns
     environments, postgresql                other projects' libraries, and their database
     memory_limit, private_disk              limits of memory and disk space
-    member_urls                             a member's flags, and a GET from it
+    member_urls                             a member's flags, its health, and a GET from it
     charts, panels, pictures, manual        SVG and tables for the manual
 
 The tests use these modules too. No module here imports a test's.

@@ -1,6 +1,7 @@
-"""The flags that give a member its URLs, and a GET from one of them. The harness of the tests uses both, too."""
+"""The flags that give a member its URLs, and a GET from one of them. The harness of the tests uses them, too."""
 
 import http.client
+import json
 import ssl
 from contextlib import closing
 from pathlib import Path
@@ -36,3 +37,11 @@ def read_page(url: str, context: ssl.SSLContext | None = UNVERIFIED, *, timeout:
         connection.request("GET", parts.path)
         response = connection.getresponse()
         return response.status, response.read()
+
+
+def is_healthy(url: str, context: ssl.SSLContext | None = UNVERIFIED, *, timeout: float) -> bool:
+    """Return whether the member or proxy at `url` answers /health with true."""
+    try:
+        return bool(json.loads(read_page(f"{url}/health", context, timeout=timeout)[1]).get("health") == "true")
+    except OSError, http.client.HTTPException, ValueError:
+        return False

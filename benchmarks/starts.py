@@ -9,19 +9,24 @@ the CPU of upstream's start, and 3.8 times that of its `etcdctl get`.
 import resource
 import statistics
 import subprocess
-import time
-from contextlib import AbstractContextManager, closing, nullcontext, suppress
+from contextlib import AbstractContextManager, closing, nullcontext
 from pathlib import Path
 from typing import Final
 
 from benchmarks import messages
 from benchmarks.access import OPEN
-from benchmarks.member import HEALTH_PAUSE_SECONDS, START_SECONDS_MAX, Program, member_command
-from benchmarks.process import BenchError, clean_environment, cpu_seconds_of, end_process, start_process
+from benchmarks.member import Program, member_command
+from benchmarks.process import (
+    BenchError,
+    clean_environment,
+    cpu_seconds_of,
+    end_process,
+    start_process,
+    wait_until_ready,
+)
 from benchmarks.real import cost_row
 from benchmarks.scenario import CHECK_SECONDS_MAX, Sample, Workbench
 from benchmarks.turns import Turn
-from etcdkit.base.errors import EtcdError
 from etcdkit.throwaway.ports import free_port
 
 GETS: Final = 5
@@ -47,7 +52,7 @@ class Starts:
             command = member_command(contender, folder, name="bench", port=port, peer_ports={"bench": free_port()})
             process = start_process(command, log=log)
             try:
-                wait_first_put(process, address)
+                wait_until_ready(process, lambda: put(address), folder / "log")
                 start = cpu_seconds_of(process.pid)
                 get = statistics.median(cpu_seconds_of_get(etcdctl, address) for _ in range(bench.count(GETS)))
             finally:
@@ -55,14 +60,9 @@ class Starts:
         return {row.name: Sample(value=seconds * 1e3) for row, seconds in zip(self.rows, (start, get), strict=True)}
 
 
-def wait_first_put(process: subprocess.Popen[bytes], address: str) -> None:
-    deadline = time.monotonic() + START_SECONDS_MAX
-    while process.poll() is None and time.monotonic() < deadline:
-        with suppress(EtcdError), closing(OPEN.channel(address)) as channel:
-            channel.unary(messages.PUT_PATH, messages.put(), CHECK_SECONDS_MAX)
-            return
-        time.sleep(HEALTH_PAUSE_SECONDS)
-    raise BenchError(f"the server took no put; its exit code: {process.returncode}")
+def put(address: str) -> bytes:
+    with closing(OPEN.channel(address)) as channel:
+        return channel.unary(messages.PUT_PATH, messages.put(), CHECK_SECONDS_MAX)
 
 
 def cpu_seconds_of_get(etcdctl: Path, address: str) -> float:

@@ -3,15 +3,13 @@
 import subprocess
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from benchmarks import messages
 from benchmarks.full_size.objects import PODS, PODS_END, Scale
 from benchmarks.member import Contender, member_command
-from benchmarks.process import BenchError, end_process, start_process
-from etcdkit.base.errors import EtcdError
+from benchmarks.process import BenchError, end_process, start_process, wait_until_ready
 from etcdkit.pb import rpc_pb2
 from etcdkit.throwaway.ports import free_port
 from etcdkit.transport.grpc.blocking import BlockingChannel
@@ -48,15 +46,10 @@ class Node:
         begin = time.monotonic()
         with self.log_path.open("ab") as log:
             self.process = start_process(self._command, log=log)
-        while self.process.poll() is None:
-            with suppress(EtcdError):
-                if is_ready():
-                    return time.monotonic() - begin
-            if time.monotonic() > begin + STEP_SECONDS_MAX:
-                raise BenchError(f"the member is not ready after {STEP_SECONDS_MAX:.0f} s")
-            time.sleep(POLL_SECONDS)
-        said = self.log_path.read_text(errors="replace").partition("\nUsage:\n")[0].strip().rpartition("\n")[2]
-        raise BenchError(f"the member exited with {self.process.returncode}: {said}")
+        wait_until_ready(
+            self.process, is_ready, self.log_path, seconds_max=STEP_SECONDS_MAX, pause_seconds=POLL_SECONDS
+        )
+        return time.monotonic() - begin
 
     def stop(self) -> None:
         process, self.process = self.process, None

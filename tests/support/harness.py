@@ -17,12 +17,14 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Final
 
-from benchmarks.member_urls import member_flags
+from benchmarks.member_urls import is_healthy, member_flags
 from benchmarks.member_urls import read_page as read_page  # for tests, which import it from here
+from benchmarks.process import BenchError, stop_process, wait_until_ready
 from etcdkit.throwaway.ports import free_port as free_port  # for tests, which import it from here
 from etcdkit.throwaway.process import OURS, Process
 from tests.support.ours import ours_binary
@@ -110,14 +112,9 @@ class EtcdProcess:
     def stop(self) -> None:
         """End it by SIGTERM, also if it is paused. A forked member of ours that does not end fails the test."""
         self._stop_proxy()
-        if self.process.poll() is not None:
-            return
-        self.process.send_signal(signal.SIGTERM)
-        self.resume()
         try:
-            self.process.wait(PATIENCE_SECONDS)
+            stop_process(self.process, PATIENCE_SECONDS)
         except subprocess.TimeoutExpired:
-            self.kill()
             if isinstance(self.process, ForkedEtcd):
                 raise
 
@@ -244,10 +241,10 @@ def wait_until_healthy(running: EtcdProcess) -> None:
     missed its own election: it would come among a test's own entries, which are counted and hashed. A leader that does
     not know all members yet decides for 3.0.0 first, and some answers depend on the version.
     """
+    is_ready = partial(_is_ready, running.client_url)
     try:
-        lost = (OSError, http.client.HTTPException)
-        wait_until(lambda: _is_healthy(running.client_url), ignoring=lost, needs=running.process, pause_seconds=0.02)
-    except AssertionError:
+        wait_until_ready(running.process, is_ready, running.log_path, seconds_max=PATIENCE_SECONDS, pause_seconds=0.02)
+    except BenchError:
         code = running.process.poll()
         why = f"is not healthy after {PATIENCE_SECONDS} s" if code is None else f"exited with {code} while starting"
         message = f"etcd at {running.client_url} {why}; {running.log_path.name} ends:\n{running.log_tail()}"
@@ -255,8 +252,9 @@ def wait_until_healthy(running: EtcdProcess) -> None:
         raise RuntimeError(message) from None
 
 
-def _is_healthy(url: str) -> bool:
-    if read_page(f"{url}/health", timeout=2)[0] != 200:
-        return False
-    _, version = read_page(f"{url}/version", timeout=2)
-    return b"not_decided" not in version and b'"etcdcluster":"3.0.0"' not in version
+def _is_ready(url: str) -> bool:
+    with suppress(OSError, http.client.HTTPException):
+        if is_healthy(url, timeout=2):
+            _, version = read_page(f"{url}/version", timeout=2)
+            return b"not_decided" not in version and b'"etcdcluster":"3.0.0"' not in version
+    return False

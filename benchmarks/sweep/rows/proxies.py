@@ -1,14 +1,13 @@
 """The gRPC proxy, the TCP gateway and the v2 proxy. Only the proxy's CPU time counts; the member is ours."""
 
 import json
-import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from functools import partial
 from typing import Final
 
-from benchmarks.member import HEALTH_PAUSE_SECONDS
-from benchmarks.process import BenchError, cpu_seconds_of, end_process, start_process
+from benchmarks.member import wait_until_healthy
+from benchmarks.process import cpu_seconds_of, end_process, start_process
 from benchmarks.sweep.calls import WAIT_SECONDS_MAX, Http
 from benchmarks.sweep.row import UPSTREAM_V2, Case, Row
 from benchmarks.sweep.rows import leases, reads, secured, v2, watches, writes
@@ -43,24 +42,15 @@ def proxy(case: Case, arguments: Arguments, member: Callable[[Case], Server]) ->
 
 @contextmanager
 def _new_proxy(case: Case, arguments: Arguments, member: str) -> Iterator[Server]:
-    address, folder = f"127.0.0.1:{free_port()}", case.lab.new_folder()
+    port, folder = free_port(), case.lab.new_folder()
+    address = f"127.0.0.1:{port}"
     with (folder / "log").open("wb") as log:
         process = start_process([str(find_program(case, "etcd")), *arguments(address, member)], log=log, folder=folder)
     try:
-        deadline = time.monotonic() + WAIT_SECONDS_MAX
-        while not _is_healthy(address):
-            if process.poll() is not None or time.monotonic() > deadline:
-                raise BenchError(f"the proxy did not start: {(folder / 'log').read_text()[-300:]}")
-            time.sleep(HEALTH_PAUSE_SECONDS)
+        wait_until_healthy(process, port, folder / "log", seconds_max=WAIT_SECONDS_MAX)
         yield Server(address, partial(cpu_seconds_of, process.pid))
     finally:
         end_process(process)
-
-
-def _is_healthy(address: str) -> bool:
-    with suppress(OSError, BenchError), closing(Http(address)) as http:
-        return b"true" in http.ask("GET", "/health")
-    return False
 
 
 grpc_reading, grpc_writing = (partial(proxy, arguments=_grpc_proxy, member=one) for one in (filled, writable))

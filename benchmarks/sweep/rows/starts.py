@@ -6,9 +6,8 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
-from benchmarks.member import HEALTH_PAUSE_SECONDS
 from benchmarks.member_urls import member_flags
-from benchmarks.process import BenchError
+from benchmarks.process import HEALTH_PAUSE_SECONDS, BenchError
 from benchmarks.sweep.calls import Grpc
 from benchmarks.sweep.programs import Programs
 from benchmarks.sweep.row import Action, Case, Cost, Row, expect

@@ -21,5 +21,5 @@ def test_both_rows_get_a_figure(tmp_path):
 def test_a_member_that_does_not_start_gives_no_figure(tmp_path, monkeypatch):
     monkeypatch.setenv(OUR_FLAGS_VARIABLE, "--no-such-flag")
 
-    with pytest.raises(BenchError, match="took no put; its exit code: 2"):
+    with pytest.raises(BenchError, match="ended with 2 while starting"):
         Starts().measure(Workbench(tmp_path, quick=True), Contender.OURS)
