@@ -2,11 +2,15 @@
 
 from datetime import timedelta
 from math import ceil
+from typing import overload
 
+from etcdkit.client.rpc.method import USE_DEFAULT, RpcTimeout
 from etcdkit.client.space import to_number
 
 # A number is seconds.
 type Duration = float | timedelta
+# None is no limit. If it is left out, the client's timeout applies.
+type CallTimeout = Duration | None | USE_DEFAULT
 # The cluster counts the time of a lease in whole seconds.
 type Ttl = int | timedelta
 
@@ -22,11 +26,17 @@ def to_seconds(duration: Duration, what: str) -> float:
     return float(duration)
 
 
-def to_timeout(timeout: Duration | None) -> float | None:
+@overload
+def to_timeout(timeout: Duration | None) -> float | None: ...
+@overload
+def to_timeout(timeout: CallTimeout) -> RpcTimeout: ...
+def to_timeout(timeout: CallTimeout) -> RpcTimeout:
     """None is no limit. A negative timeout is no error, because callers compute it from a deadline."""
+    if timeout is None or timeout is USE_DEFAULT:
+        return timeout
     if isinstance(timeout, timedelta):
         return max(timeout.total_seconds(), 0.0)
-    if timeout is not None and not hasattr(timeout, "__float__"):
+    if not hasattr(timeout, "__float__"):
         raise TypeError(f"timeout must be a number of seconds, a timedelta or None, not {type(timeout).__name__}")
     return timeout
 

@@ -4,7 +4,6 @@ import os
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from enum import Enum
 from functools import partial
 from typing import TYPE_CHECKING, Final, NoReturn
 
@@ -14,6 +13,7 @@ from etcdkit.client.errors import NotSent
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.dialing import DIAL_SECONDS
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.method import USE_DEFAULT, RpcTimeout
 from etcdkit.client.rpc.rotation import Setbacks
 from etcdkit.client.space import Space, Text, to_bytes
 from etcdkit.client.variables import CONTEXT_VARIABLE, INHERITED_VARIABLE, has_default_endpoint, read_variables
@@ -32,12 +32,6 @@ PING_ANSWER_SECONDS: Final = 5.0
 PATIENCE_SECONDS: Final = 1.5
 # What an `ssl_context` replaces.
 TLS_FLAGS: Final = ("cacert", "cert", "key", "insecure-skip-tls-verify", "insecure-transport")
-
-
-class Default(Enum):
-    """Stands for an argument that was left out, where None has a meaning."""
-
-    AUTO = "auto"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,12 +91,12 @@ def make_options(
     cert: str,
     key: str,
     namespace: Text,
-    timeout: float | None | Default,
+    timeout: RpcTimeout,
     key_password: Text | None = None,
     ssl_context: ssl.SSLContext | None = None,
     discovery_srv: str = "",
     discovery_srv_name: str = "",
-    insecure_discovery: bool | Default = Default.AUTO,
+    insecure_discovery: bool | USE_DEFAULT = USE_DEFAULT,
     context: str | None = None,
     environment: Mapping[str, str] = os.environ,
 ) -> Options:
@@ -171,11 +165,11 @@ def _check_servers(
 
 
 def _name_arguments(
-    ca: str, cert: str, key: str, domain: str, service_name: str, insecure_discovery: bool | Default
+    ca: str, cert: str, key: str, domain: str, service_name: str, insecure_discovery: bool | USE_DEFAULT
 ) -> dict[str, str]:
     """Return those that were given, named as flags."""
     texts = {"cacert": ca, "cert": cert, "key": key, "discovery-srv": domain, "discovery-srv-name": service_name}
-    if insecure_discovery is not Default.AUTO:
+    if insecure_discovery is not USE_DEFAULT:
         texts["insecure-discovery"] = "true" if insecure_discovery else "false"
     return {flag: text for flag, text in texts.items() if text}
 
@@ -193,9 +187,9 @@ def _choose_endpoints(
     return _list_endpoints(found or named)
 
 
-def _choose_timeout(timeout: float | None | Default, settings: Mapping[str, str]) -> tuple[float | None, bool]:
+def _choose_timeout(timeout: RpcTimeout, settings: Mapping[str, str]) -> tuple[float | None, bool]:
     """Return the timeout, and whether the user has given it."""
-    if timeout is not Default.AUTO:
+    if timeout is not USE_DEFAULT:
         return timeout, True
     if "command-timeout" in settings:
         return parse_nanoseconds(settings["command-timeout"]) / 1e9, True

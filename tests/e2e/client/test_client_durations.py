@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit import Conflict, NotSent
 from tests.support.client_halves import HALVES, block, done, in_loop, listed
 from tests.support.patience import PATIENCE_SECONDS
 
@@ -42,6 +43,17 @@ async def test_blocks_take_a_timedelta(client):
         await done(mirror.wait(await done(client.put("a", "1")), LONG))
         with pytest.raises(TimeoutError):
             await done(changes.read(SHORT))
+
+
+@pytest.mark.parametrize("seconds", [-1, -2])
+@in_loop
+async def test_each_negative_timeout_has_expired(client, seconds):
+    """Programs compute it from a deadline, so no number may stand for the client's own timeout."""
+    with pytest.raises(NotSent):
+        await done(client.put("a", "1", timeout=seconds))
+    with pytest.raises(Conflict, match="the timeout was over"):
+        await done(client.update("a", lambda old: "1", timeout=seconds))
+    assert await done(client.get("a")) is None
 
 
 @pytest.mark.parametrize("half", HALVES)

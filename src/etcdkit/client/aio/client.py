@@ -42,10 +42,10 @@ from etcdkit.client.aio.store import borrow_rpc
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.core.failure import explain
-from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
+from etcdkit.client.durations import CallTimeout, Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.keys.folders import FolderReader
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
-from etcdkit.client.options import Default, Options, make_options
+from etcdkit.client.options import Options, make_options
 from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Method
@@ -81,10 +81,10 @@ class AsyncClient:
         key_password: Text | None = None,
         ssl_context: ssl.SSLContext | None = None,
         namespace: Text = "",
-        timeout: Duration | None | Default = Default.AUTO,
+        timeout: CallTimeout = USE_DEFAULT,
         discovery_srv: str = "",
         discovery_srv_name: str = "",
-        insecure_discovery: bool | Default = Default.AUTO,
+        insecure_discovery: bool | USE_DEFAULT = USE_DEFAULT,
         context: str | None = None,
     ) -> None:
         """`endpoints`: `host:port`, several with commas or as a sequence. Without them etcdctl's variables are read
@@ -115,7 +115,7 @@ class AsyncClient:
             key_password=key_password,
             ssl_context=ssl_context,
             namespace=namespace,
-            timeout=timeout if timeout is Default.AUTO else to_timeout(timeout),
+            timeout=to_timeout(timeout),
             discovery_srv=discovery_srv,
             discovery_srv_name=discovery_srv_name,
             insecure_discovery=insecure_discovery,
@@ -173,7 +173,7 @@ class AsyncClient:
     # -- keys
 
     async def get(
-        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: Duration | None = USE_DEFAULT
+        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: CallTimeout = USE_DEFAULT
     ) -> KeyValue | None:
         """Return a key, or None if it does not exist.
 
@@ -201,7 +201,7 @@ class AsyncClient:
         revision: int = 0,
         keys_only: bool = False,
         page: int = PAGE_KEYS,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> AsyncIterator[KeyValue]:
         """Yield all keys that begin with `prefix`, in their order, as they were at one revision.
 
@@ -230,9 +230,7 @@ class AsyncClient:
             for kv in self.space.kvs(answer.kvs):
                 yield kv
 
-    async def read_all(
-        self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT
-    ) -> tuple[int, list[KeyValue]]:
+    async def read_all(self, prefix: Text = "", *, timeout: CallTimeout = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
         """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.
 
         ```python
@@ -243,7 +241,7 @@ class AsyncClient:
         return await read_prefix(AsyncScope(self), prefix, timeout=timeout)
 
     async def children(
-        self, prefix: Text = "", *, separator: Text = "/", timeout: Duration | None = USE_DEFAULT
+        self, prefix: Text = "", *, separator: Text = "/", timeout: CallTimeout = USE_DEFAULT
     ) -> AsyncIterator[FolderEntry]:
         """Yield the keys and folders right below `prefix`, in their order, as they were at one revision.
 
@@ -259,7 +257,7 @@ class AsyncClient:
             for entry in part:
                 yield FolderEntry(entry.name.removeprefix(self.space.namespace), entry.is_folder)
 
-    def history(self, key: Text, *, timeout: Duration | None = USE_DEFAULT) -> AsyncKeyHistory:
+    def history(self, key: Text, *, timeout: CallTimeout = USE_DEFAULT) -> AsyncKeyHistory:
         """Return the versions of a key, the newest first, back to its creation or to a compaction.
 
         ```python
@@ -271,7 +269,7 @@ class AsyncClient:
         """
         return AsyncKeyHistory(partial(self.call, timeout=timeout), self.space, self.space.key(key))
 
-    async def count(self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT) -> int:
+    async def count(self, prefix: Text = "", *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
 
         ```python
@@ -290,7 +288,7 @@ class AsyncClient:
         *,
         lease: AsyncLease | int = 0,
         ttl: Ttl | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> int:
         """Write a key; return the revision of the write.
 
@@ -315,7 +313,7 @@ class AsyncClient:
         *,
         lease: AsyncLease | int = 0,
         ttl: Ttl | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> int | None:
         """Write a key that must not exist yet; return the revision, or None if it exists. `ttl` is as in `put`.
 
@@ -333,7 +331,7 @@ class AsyncClient:
             await own_lease.revoke()
         return revision
 
-    async def replace(self, found: KeyValue, value: Text, *, timeout: Duration | None = USE_DEFAULT) -> int | None:
+    async def replace(self, found: KeyValue, value: Text, *, timeout: CallTimeout = USE_DEFAULT) -> int | None:
         """Write a key unless it has changed since it was read; return the revision, or None if it has changed.
 
         ```python
@@ -357,7 +355,7 @@ class AsyncClient:
         change: Callable[[KeyValue | None], AsyncOutcome[Text]],
         *,
         when: Condition | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> KeyValue:
         """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
 
@@ -380,12 +378,12 @@ class AsyncClient:
         work: Callable[[AsyncStm], Awaitable[Value]],
         *,
         when: Condition | None = ...,
-        timeout: Duration | None = ...,
+        timeout: CallTimeout = ...,
     ) -> Value: ...
 
     @overload
     async def transact[Value](
-        self, work: Callable[[AsyncStm], Value], *, when: Condition | None = ..., timeout: Duration | None = ...
+        self, work: Callable[[AsyncStm], Value], *, when: Condition | None = ..., timeout: CallTimeout = ...
     ) -> Value: ...
 
     # end
@@ -394,7 +392,7 @@ class AsyncClient:
         work: Callable[[AsyncStm], AsyncOutcome[Value]],
         *,
         when: Condition | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> Value:
         """Run a function that reads and writes any keys as one transaction; return its result.
 
@@ -414,7 +412,7 @@ class AsyncClient:
         """
         return await run_transaction(AsyncScope(self), work, when, timeout)
 
-    async def delete(self, key: Text, *, timeout: Duration | None = USE_DEFAULT) -> bool:
+    async def delete(self, key: Text, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.
 
         ```python
@@ -425,7 +423,7 @@ class AsyncClient:
         answer = await self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted > 0
 
-    async def delete_prefix(self, prefix: Text, *, timeout: Duration | None = USE_DEFAULT) -> int:
+    async def delete_prefix(self, prefix: Text, *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Delete all keys that begin with `prefix`; return how many there were.
 
         ```python
@@ -438,7 +436,7 @@ class AsyncClient:
         return answer.deleted
 
     async def remove(
-        self, key: Text | None = None, *, prefix: Text | None = None, timeout: Duration | None = USE_DEFAULT
+        self, key: Text | None = None, *, prefix: Text | None = None, timeout: CallTimeout = USE_DEFAULT
     ) -> int:
         """Delete a key, or all that begin with `prefix`; return the revision of that, as `put` does.
 
@@ -462,7 +460,7 @@ class AsyncClient:
 
     # -- leases without a block
 
-    async def grant_lease(self, ttl: Ttl, *, timeout: Duration | None = USE_DEFAULT) -> int:
+    async def grant_lease(self, ttl: Ttl, *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Return the id of a new lease that nothing renews: it ends after so many seconds, with its keys.
 
         ```python
@@ -472,7 +470,7 @@ class AsyncClient:
         """
         return (await self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_ttl(ttl)), timeout=timeout)).ID
 
-    async def renew_lease(self, lease: AsyncLease | int, *, timeout: Duration | None = USE_DEFAULT) -> int:
+    async def renew_lease(self, lease: AsyncLease | int, *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.
 
         ```python
@@ -484,7 +482,7 @@ class AsyncClient:
         except EtcdError as error:
             raise explain(error) from None
 
-    async def lease_time_left(self, lease: AsyncLease | int, *, timeout: Duration | None = USE_DEFAULT) -> int | None:
+    async def lease_time_left(self, lease: AsyncLease | int, *, timeout: CallTimeout = USE_DEFAULT) -> int | None:
         """Return the whole seconds that a lease has left; None if it has ended.
 
         ```python
@@ -495,7 +493,7 @@ class AsyncClient:
         answer = await self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
         return answer.TTL if answer.TTL >= 0 else None
 
-    async def revoke_lease(self, lease: AsyncLease | int, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    async def revoke_lease(self, lease: AsyncLease | int, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """End a lease now, and delete its keys. It may have ended already.
 
         ```python
@@ -653,7 +651,7 @@ class AsyncClient:
         # sync: return self._connections.current(is_exposed=True)
 
     async def call[Answer: Message](
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
     ) -> Answer:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.
 
@@ -670,7 +668,7 @@ class AsyncClient:
         except EtcdError as error:
             raise explain(error, is_write=is_write(target)) from None
 
-    async def _put_if(self, field: str, revision: int, put: PutRequest, timeout: Duration | None) -> int | None:
+    async def _put_if(self, field: str, revision: int, put: PutRequest, timeout: CallTimeout) -> int | None:
         request = txn_request([compare(field, put.key, "=", revision)], [put])
         answer = await self.call(method.KV_TXN, request, timeout=timeout)
         return answer.header.revision if answer.succeeded else None

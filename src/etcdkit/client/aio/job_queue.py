@@ -18,7 +18,7 @@ from etcdkit.client.aio.schedule import AsyncSchedule
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.txn import read_revision
-from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
+from etcdkit.client.durations import CallTimeout, Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.errors import Conflict, LeaseLost
 from etcdkit.client.operations import Condition, IsHeld, Operation
 from etcdkit.client.queues.backlog import Backlog, get_backlog
@@ -66,7 +66,7 @@ class AsyncJobQueue:
         id: str | None = None,
         delay: Duration = 0,
         when: Condition | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> bool:
         """Add a job at the end; return False, and add nothing, if its `id` is in use.
 
@@ -92,7 +92,7 @@ class AsyncJobQueue:
         self._backlog.note_put(answer.header.revision)
         return job.read(answer.responses[0], scope.space)
 
-    async def _put_after_last(self, scope: AsyncScope, job: JobPut, timeout: Duration | None) -> rpc.TxnResponse | None:
+    async def _put_after_last(self, scope: AsyncScope, job: JobPut, timeout: CallTimeout) -> rpc.TxnResponse | None:
         """Save a read: the revision of the last put will do, unless another job has that or a later one."""
         if (revision := self._backlog.take_last_put()) is None:
             return None
@@ -176,11 +176,11 @@ class AsyncJobQueue:
         timetable = make_timetable(every, cron, timezone)
         return AsyncSchedule(self._client, self._prefix, to_bytes(name), to_bytes(value), timetable, overlap)
 
-    def _admin(self, timeout: Duration | None) -> AsyncQueueAdmin:
+    def _admin(self, timeout: CallTimeout) -> AsyncQueueAdmin:
         send = partial(AsyncScope(self._client).call, timeout=timeout)
         return AsyncQueueAdmin(send, self._prefix, self._keep_ids_seconds)
 
-    async def stats(self, *, timeout: Duration | None = USE_DEFAULT) -> QueueStats:
+    async def stats(self, *, timeout: CallTimeout = USE_DEFAULT) -> QueueStats:
         """Return the number of jobs in each state, and the age of the oldest waiting one. It reads no job's value.
 
         ```python
@@ -190,7 +190,7 @@ class AsyncJobQueue:
         """
         return await self._admin(timeout).stats()
 
-    async def count(self, *, timeout: Duration | None = USE_DEFAULT) -> int:
+    async def count(self, *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Return how many jobs wait, are delayed, or are taken.
 
         ```python
@@ -200,7 +200,7 @@ class AsyncJobQueue:
         stats = await self.stats(timeout=timeout)
         return stats.waiting + stats.delayed + stats.running
 
-    def jobs(self, state: JobState, *, timeout: Duration | None = USE_DEFAULT) -> AsyncIterator[JobInfo]:
+    def jobs(self, state: JobState, *, timeout: CallTimeout = USE_DEFAULT) -> AsyncIterator[JobInfo]:
         """Yield the jobs that are "waiting", "delayed", "running" or "failed". It takes none of them.
 
         ```python
@@ -212,7 +212,7 @@ class AsyncJobQueue:
         """
         return self._admin(timeout).jobs(state)
 
-    async def failed(self, *, timeout: Duration | None = USE_DEFAULT) -> AsyncIterator[AsyncFailedJob]:
+    async def failed(self, *, timeout: CallTimeout = USE_DEFAULT) -> AsyncIterator[AsyncFailedJob]:
         """Yield the jobs that had no attempts left when the loop began, in the order of their failures.
 
         ```python
@@ -223,7 +223,7 @@ class AsyncJobQueue:
         async for job in self.jobs("failed", timeout=timeout):
             yield AsyncFailedJob(self, job._key, job._header, job.value)
 
-    async def get(self, id: str, *, timeout: Duration | None = USE_DEFAULT) -> JobInfo | None:
+    async def get(self, id: str, *, timeout: CallTimeout = USE_DEFAULT) -> JobInfo | None:
         """Return the job that was put with this id; None if there is none, or if it is finished.
 
         ```python
@@ -233,7 +233,7 @@ class AsyncJobQueue:
         """
         return await self._admin(timeout).get(_checked_id(id))
 
-    async def cancel(self, id: str, *, timeout: Duration | None = USE_DEFAULT) -> bool:
+    async def cancel(self, id: str, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
         """Remove the job with this id. Return False if there is none. Raise JobRunning if a worker has it.
 
         ```python
@@ -244,7 +244,7 @@ class AsyncJobQueue:
         """
         return await self._admin(timeout).cancel(_checked_id(id))
 
-    async def pause(self, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    async def pause(self, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """Let no worker take a job until `resume`. Running jobs go on, and the queue still accepts new ones.
 
         ```python
@@ -253,7 +253,7 @@ class AsyncJobQueue:
         """
         await self._admin(timeout).pause()
 
-    async def resume(self, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    async def resume(self, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """End a pause.
 
         ```python
@@ -270,7 +270,7 @@ class AsyncFailedJob(JobInfo):
         super().__init__("failed", key, header, value)
         self._queue = queue
 
-    async def retry(self, *, timeout: Duration | None = USE_DEFAULT) -> bool:
+    async def retry(self, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
         """Add it to the queue again, with all attempts. Return False if it was retried or deleted already.
 
         ```python
@@ -280,7 +280,7 @@ class AsyncFailedJob(JobInfo):
         """
         return await self._queue._admin(timeout).retry(self)
 
-    async def delete(self, *, timeout: Duration | None = USE_DEFAULT) -> bool:
+    async def delete(self, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
         """Delete it. Return False if it was retried or deleted already.
 
         ```python

@@ -17,7 +17,7 @@ from etcdkit.client.durations import Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.aio import AsyncRpcClient
-from etcdkit.client.rpc.method import USE_DEFAULT, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Method, RpcTimeout
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -53,7 +53,7 @@ class AsyncLease:
         self._keeper = AsyncKeeper(client)
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
-        self._grant_timeout: float | None = USE_DEFAULT
+        self._grant_timeout: RpcTimeout = USE_DEFAULT
         self._end_seconds = END_SECONDS
         self._is_given_up = False  # its waiter has not got what it waited for
         self._has_looked = False  # the background work has run in time since the last renewal

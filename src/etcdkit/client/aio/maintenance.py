@@ -14,11 +14,11 @@ from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore, borrow_rpc
 from etcdkit.client.core.attempts import leader_endpoints
 from etcdkit.client.core.failure import explain
-from etcdkit.client.durations import Duration
+from etcdkit.client.durations import CallTimeout
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import choose_member_urls
-from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT, RpcTimeout
 from etcdkit.client.values import Alarm, Status
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -30,7 +30,7 @@ DIGEST_BYTES: Final = 32
 async def download_snapshot(
     client: AsyncRpcClient,
     path: str | os.PathLike[str],
-    open_timeout: float | None,
+    open_timeout: RpcTimeout,
     on_part: Callable[[], None] = lambda: None,
 ) -> str:
     """Write a member's database to a file, check its SHA-256, and sync it. Return the member's storage version.
@@ -72,7 +72,7 @@ class AsyncMaintenance:
     def __repr__(self) -> str:
         return describe(self, client=self._client)
 
-    async def status(self, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT) -> Status:
+    async def status(self, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT) -> Status:
         """Return what a member says of itself.
 
         ```python
@@ -94,7 +94,7 @@ class AsyncMaintenance:
             tuple(answer.errors),
         )
 
-    async def compact(self, revision: int, *, physical: bool = False, timeout: Duration | None = USE_DEFAULT) -> None:
+    async def compact(self, revision: int, *, physical: bool = False, timeout: CallTimeout = USE_DEFAULT) -> None:
         """Remove the history before `revision`; with `physical`, wait until the space is free.
 
         ```python
@@ -105,7 +105,7 @@ class AsyncMaintenance:
         request = rpc.CompactionRequest(revision=revision, physical=physical)
         await self._client.call(method.KV_COMPACT, request, timeout=timeout)
 
-    async def defragment(self, endpoint: str, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    async def defragment(self, endpoint: str, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """Give the free space of one member back to its file system. Until it is done, a Go member answers no request.
 
         ```python
@@ -115,7 +115,7 @@ class AsyncMaintenance:
         """
         await self._client.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), endpoint, timeout=timeout)
 
-    async def hash_kv(self, endpoint: str = "", *, revision: int = 0, timeout: Duration | None = USE_DEFAULT) -> int:
+    async def hash_kv(self, endpoint: str = "", *, revision: int = 0, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Return a hash of the keys and their history up to a revision (0: the newest). Equal on all members.
 
         ```python

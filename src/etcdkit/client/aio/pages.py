@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 from typing import Final
 
 from etcdkit.client.aio.store import AsyncStore
-from etcdkit.client.durations import Duration
+from etcdkit.client.durations import CallTimeout
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import Text
@@ -20,7 +20,7 @@ async def read_pages(
     *,
     page: int = PAGE_KEYS,
     limit: int | None = None,
-    timeout: Duration | None = USE_DEFAULT,
+    timeout: CallTimeout = USE_DEFAULT,
 ) -> AsyncIterator[rpc.RangeResponse]:
     """Yield the answers for up to `limit` keys. Only the order of keys has pages: no other can be continued."""
     has_pages = request.sort_target == rpc.RangeRequest.KEY and page > 0
@@ -40,7 +40,7 @@ async def read_pages(
 
 
 async def read_prefix(
-    client: AsyncStore, prefix: Text, *, timeout: Duration | None = USE_DEFAULT
+    client: AsyncStore, prefix: Text, *, timeout: CallTimeout = USE_DEFAULT
 ) -> tuple[int, list[KeyValue]]:
     """Return the newest revision, and the keys as they were then."""
     revision = 0

@@ -13,7 +13,7 @@ from etcdkit.client.aio.lease import RETRY_SECONDS
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
-from etcdkit.client.durations import Duration, Ttl, to_ttl
+from etcdkit.client.durations import CallTimeout, Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
@@ -100,7 +100,7 @@ class AsyncRegistration(AsyncBlockWork):
             if self._hold is not None:
                 await self._hold._end()
 
-    async def update(self, value: Text, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    async def update(self, value: Text, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """Give the key a new value. It is also the one that is written after a loss, even if this call fails.
 
         ```python

@@ -9,7 +9,7 @@ from etcdkit.base.errors import CANCELED
 from etcdkit.client.aio.runtime import AsyncFlag, AsyncOutcome, current_home, resolve
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.failure import CLOSED_REASON
-from etcdkit.client.durations import Duration
+from etcdkit.client.durations import CallTimeout
 from etcdkit.client.errors import Closed, NotSent
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
@@ -43,12 +43,12 @@ class AsyncScope:
         return self._client.rpc
 
     async def call[Answer: Message](
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
     ) -> Answer:
         endpoints = (endpoint,) if endpoint else ()
         return await self._send(lambda: self._client.call(target, request, *endpoints, timeout=timeout))
 
-    async def put(self, key: Text, value: Text, *, lease: int = 0, timeout: Duration | None = USE_DEFAULT) -> int:
+    async def put(self, key: Text, value: Text, *, lease: int = 0, timeout: CallTimeout = USE_DEFAULT) -> int:
         return await self._send(lambda: self._client.put(key, value, lease=lease, timeout=timeout))
 
     def open_watch(self, request: WatchCreateRequest) -> AsyncWatcher:

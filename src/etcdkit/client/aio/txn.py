@@ -3,7 +3,7 @@
 from etcdkit.base.display.reprs import describe
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
-from etcdkit.client.durations import Duration
+from etcdkit.client.durations import CallTimeout
 from etcdkit.client.operations import Condition, Operation, TxnResult
 from etcdkit.client.queues.format import JOBS, JobPut
 from etcdkit.client.rpc import method
@@ -40,7 +40,7 @@ def _build(operations: tuple[Operation, ...], space: Space, revision: int) -> li
     return requests
 
 
-async def read_revision(client: AsyncStore, jobs: list[JobPut], timeout: Duration | None) -> int:
+async def read_revision(client: AsyncStore, jobs: list[JobPut], timeout: CallTimeout) -> int:
     """Return the revision for the keys of new jobs; 0 if none needs one."""
     for job in jobs:
         if not job.delay_seconds:
@@ -103,7 +103,7 @@ class AsyncTxn:
         self._otherwise += _checked(operations, "otherwise() takes put(), get() and delete() of etcdkit")
         return self
 
-    async def commit(self, *, timeout: Duration | None = USE_DEFAULT) -> TxnResult:
+    async def commit(self, *, timeout: CallTimeout = USE_DEFAULT) -> TxnResult:
         """Carry it out. Either all operations of one case are done, or none.
 
         ```python

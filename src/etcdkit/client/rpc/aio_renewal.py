@@ -29,7 +29,7 @@ class AsyncRenewal:
         self._left_seconds = LEFT_SECONDS_DEFAULT  # of the lease, when a renewal is due
         self.sent_at = -inf  # of the last request; if that is answered, the lease lasts at least one TTL from then
 
-    async def renew(self, seconds: float | None) -> rpc.LeaseKeepAliveResponse:
+    async def renew(self, seconds: method.RpcTimeout) -> rpc.LeaseKeepAliveResponse:
         """Renew the lease within that time; a TTL of 0 in the answer says that it does not exist. Raise EtcdError."""
         deadline = self._client.deadline(seconds)
         endpoints = len(self._client.endpoints)

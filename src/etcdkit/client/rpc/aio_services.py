@@ -14,7 +14,7 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc import request as build
 from etcdkit.client.rpc.aio_caller import AsyncCaller
 from etcdkit.client.rpc.aio_renewal import AsyncRenewal
-from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT, RpcTimeout
 from etcdkit.pb import rpc_pb2 as rpc
 
 
@@ -26,7 +26,7 @@ class _Service:
 class Kv(_Service):
     """Keys and values."""
 
-    async def get(self, key: bytes, *, timeout: float | None = USE_DEFAULT, **options: Any) -> rpc.RangeResponse:
+    async def get(self, key: bytes, *, timeout: RpcTimeout = USE_DEFAULT, **options: Any) -> rpc.RangeResponse:
         """Read a key or a range; options: see `request.range_request`."""
         return await self._client.call(method.KV_RANGE, build.range_request(key, **options), timeout)
 
@@ -43,14 +43,12 @@ class Kv(_Service):
                 yield rpc.RangeStreamResponse.FromString(message).range_response
 
     async def put(
-        self, key: bytes, value: bytes = b"", *, timeout: float | None = USE_DEFAULT, **options: Any
+        self, key: bytes, value: bytes = b"", *, timeout: RpcTimeout = USE_DEFAULT, **options: Any
     ) -> rpc.PutResponse:
         """Write a key; options: see `request.put_request`."""
         return await self._client.call(method.KV_PUT, build.put_request(key, value, **options), timeout)
 
-    async def delete(
-        self, key: bytes, *, timeout: float | None = USE_DEFAULT, **options: Any
-    ) -> rpc.DeleteRangeResponse:
+    async def delete(self, key: bytes, *, timeout: RpcTimeout = USE_DEFAULT, **options: Any) -> rpc.DeleteRangeResponse:
         """Delete a key or a range; options: see `request.delete_request`."""
         return await self._client.call(method.KV_DELETE_RANGE, build.delete_request(key, **options), timeout)
 
@@ -60,7 +58,7 @@ class Kv(_Service):
         success: Iterable[build.Operation] = (),
         failure: Iterable[build.Operation] = (),
         *,
-        timeout: float | None = USE_DEFAULT,
+        timeout: RpcTimeout = USE_DEFAULT,
     ) -> rpc.TxnResponse:
         """Execute `success` if all comparisons are true, else `failure`, as one transaction."""
         request = build.txn_request(compares, success, failure)
@@ -68,7 +66,7 @@ class Kv(_Service):
         return await self._client.call(target, request, timeout)
 
     async def compact(
-        self, revision: int, *, physical: bool = False, timeout: float | None = USE_DEFAULT
+        self, revision: int, *, physical: bool = False, timeout: RpcTimeout = USE_DEFAULT
     ) -> rpc.CompactionResponse:
         """Remove the history before `revision`; with `physical`, wait until the space is free."""
         request = rpc.CompactionRequest(revision=revision, physical=physical)
@@ -78,29 +76,27 @@ class Kv(_Service):
 class Leases(_Service):
     """Leases: when a lease expires or is revoked, its keys are deleted."""
 
-    async def grant(
-        self, ttl: int, lease_id: int = 0, *, timeout: float | None = USE_DEFAULT
-    ) -> rpc.LeaseGrantResponse:
+    async def grant(self, ttl: int, lease_id: int = 0, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.LeaseGrantResponse:
         return await self._client.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=ttl, ID=lease_id), timeout)
 
-    async def revoke(self, lease_id: int, *, timeout: float | None = USE_DEFAULT) -> rpc.LeaseRevokeResponse:
+    async def revoke(self, lease_id: int, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.LeaseRevokeResponse:
         return await self._client.call(method.LEASE_REVOKE, rpc.LeaseRevokeRequest(ID=lease_id), timeout)
 
     async def time_to_live(
-        self, lease_id: int, *, keys: bool = False, timeout: float | None = USE_DEFAULT
+        self, lease_id: int, *, keys: bool = False, timeout: RpcTimeout = USE_DEFAULT
     ) -> rpc.LeaseTimeToLiveResponse:
         """Return a lease's remaining time. A lease that does not exist has a TTL of -1."""
         request = rpc.LeaseTimeToLiveRequest(ID=lease_id, keys=keys)
         return await self._client.call(method.LEASE_TIME_TO_LIVE, request, timeout)
 
-    async def leases(self, *, timeout: float | None = USE_DEFAULT) -> rpc.LeaseLeasesResponse:
+    async def leases(self, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.LeaseLeasesResponse:
         return await self._client.call(method.LEASE_LEASES, rpc.LeaseLeasesRequest(), timeout)
 
     def renewal(self, lease_id: int) -> AsyncRenewal:
         """Return the renewals of a lease, for a caller that chooses their times. It must close them."""
         return AsyncRenewal(self._client, lease_id)
 
-    async def keep_alive_once(self, lease_id: int, *, timeout: float | None = None) -> rpc.LeaseKeepAliveResponse:
+    async def keep_alive_once(self, lease_id: int, *, timeout: RpcTimeout = None) -> rpc.LeaseKeepAliveResponse:
         """Renew a lease once. Raises LeaseNotFound if it does not exist."""
         with self.renewal(lease_id) as renewal:
             answer = await renewal.renew(timeout)
@@ -127,29 +123,29 @@ class Cluster(_Service):
     """The members of the cluster."""
 
     async def member_list(
-        self, *, linearizable: bool = True, timeout: float | None = USE_DEFAULT
+        self, *, linearizable: bool = True, timeout: RpcTimeout = USE_DEFAULT
     ) -> rpc.MemberListResponse:
         request = rpc.MemberListRequest(linearizable=linearizable)
         return await self._client.call(method.CLUSTER_MEMBER_LIST, request, timeout)
 
     async def member_add(
-        self, peer_urls: Iterable[str], *, is_learner: bool = False, timeout: float | None = USE_DEFAULT
+        self, peer_urls: Iterable[str], *, is_learner: bool = False, timeout: RpcTimeout = USE_DEFAULT
     ) -> rpc.MemberAddResponse:
         """Add a member, before it is started; a learner does not vote until it is promoted."""
         request = rpc.MemberAddRequest(peerURLs=peer_urls, isLearner=is_learner)
         return await self._client.call(method.CLUSTER_MEMBER_ADD, request, timeout)
 
-    async def member_remove(self, member_id: int, *, timeout: float | None = USE_DEFAULT) -> rpc.MemberRemoveResponse:
+    async def member_remove(self, member_id: int, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.MemberRemoveResponse:
         return await self._client.call(method.CLUSTER_MEMBER_REMOVE, rpc.MemberRemoveRequest(ID=member_id), timeout)
 
     async def member_update(
-        self, member_id: int, peer_urls: Iterable[str], *, timeout: float | None = USE_DEFAULT
+        self, member_id: int, peer_urls: Iterable[str], *, timeout: RpcTimeout = USE_DEFAULT
     ) -> rpc.MemberUpdateResponse:
         """Change the member's peer URLs."""
         request = rpc.MemberUpdateRequest(ID=member_id, peerURLs=peer_urls)
         return await self._client.call(method.CLUSTER_MEMBER_UPDATE, request, timeout)
 
-    async def member_promote(self, member_id: int, *, timeout: float | None = USE_DEFAULT) -> rpc.MemberPromoteResponse:
+    async def member_promote(self, member_id: int, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.MemberPromoteResponse:
         """Make a learner a voting member. Refused until it has caught up with the leader."""
         return await self._client.call(method.CLUSTER_MEMBER_PROMOTE, rpc.MemberPromoteRequest(ID=member_id), timeout)
 
@@ -157,26 +153,26 @@ class Cluster(_Service):
 class Maintenance(_Service):
     """Requests to one member: the next endpoint in turn. To select a member, use a client with only its endpoint."""
 
-    async def status(self, *, timeout: float | None = USE_DEFAULT) -> rpc.StatusResponse:
+    async def status(self, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.StatusResponse:
         return await self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), timeout)
 
-    async def hash_kv(self, revision: int = 0, *, timeout: float | None = USE_DEFAULT) -> rpc.HashKVResponse:
+    async def hash_kv(self, revision: int = 0, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.HashKVResponse:
         return await self._client.call(method.MAINTENANCE_HASH_KV, rpc.HashKVRequest(revision=revision), timeout)
 
-    async def defragment(self, *, timeout: float | None = USE_DEFAULT) -> rpc.DefragmentResponse:
+    async def defragment(self, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.DefragmentResponse:
         return await self._client.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), timeout)
 
-    async def move_leader(self, target_id: int, *, timeout: float | None = USE_DEFAULT) -> rpc.MoveLeaderResponse:
+    async def move_leader(self, target_id: int, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.MoveLeaderResponse:
         request = rpc.MoveLeaderRequest(targetID=target_id)
         return await self._client.call(method.MAINTENANCE_MOVE_LEADER, request, timeout)
 
     async def downgrade(
-        self, request: rpc.DowngradeRequest, *, timeout: float | None = USE_DEFAULT
+        self, request: rpc.DowngradeRequest, *, timeout: RpcTimeout = USE_DEFAULT
     ) -> rpc.DowngradeResponse:
         """Check whether the cluster can be downgraded to the previous minor version, enable that, or cancel it."""
         return await self._client.call(method.MAINTENANCE_DOWNGRADE, request, timeout)
 
-    async def alarms(self, *, timeout: float | None = USE_DEFAULT) -> rpc.AlarmResponse:
+    async def alarms(self, *, timeout: RpcTimeout = USE_DEFAULT) -> rpc.AlarmResponse:
         request = rpc.AlarmRequest(action=rpc.AlarmRequest.GET)
         return await self._client.call(method.MAINTENANCE_ALARM, request, timeout)
 
@@ -185,7 +181,7 @@ class Maintenance(_Service):
         member_id: int = 0,
         alarm: rpc.AlarmType.ValueType = rpc.NONE,
         *,
-        timeout: float | None = USE_DEFAULT,
+        timeout: RpcTimeout = USE_DEFAULT,
     ) -> rpc.AlarmResponse:
         """Disarm one alarm; without arguments all raised ones. Returns the disarmed alarms."""
         if member_id or alarm:
@@ -198,7 +194,7 @@ class Maintenance(_Service):
             disarmed.alarms.extend(answer.alarms)
         return disarmed
 
-    async def snapshot(self, open_timeout: float | None = None) -> AsyncIterator[rpc.SnapshotResponse]:
+    async def snapshot(self, open_timeout: RpcTimeout = None) -> AsyncIterator[rpc.SnapshotResponse]:
         """Stream the member's database; the last message is the SHA-256 of the rest. `open_timeout`: seconds until a
         member must be reached. It needs no leader: a snapshot is most wanted when the quorum is lost."""
         deadline = self._client.deadline(open_timeout)
@@ -213,7 +209,7 @@ class Auth(_Service):
     """Users, roles and authentication. The client itself authenticates if it was given a user."""
 
     async def authenticate(
-        self, name: bytes, password: bytes, *, timeout: float | None = USE_DEFAULT
+        self, name: bytes, password: bytes, *, timeout: RpcTimeout = USE_DEFAULT
     ) -> rpc.AuthenticateResponse:
         request = rpc.AuthenticateRequest(name=name, password=password)
         return await self._client.call(method.AUTH_AUTHENTICATE, request, timeout)

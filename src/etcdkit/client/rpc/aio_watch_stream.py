@@ -50,7 +50,7 @@ class AsyncWatchStream(ABC):
         """Notice a member that hangs, and a cluster that goes back behind `after` or behind a response."""
         self.state.supervise(after or rpc.ResponseHeader())
 
-    async def start(self, timeout: float | None = None) -> None:
+    async def start(self, timeout: method.RpcTimeout = None) -> None:
         """Return once the server watches: changes from now on are seen. Raises EtcdError if that takes too long."""
         deadline = self._client.deadline(timeout)
         try:

@@ -37,7 +37,7 @@ from etcdkit.client.rpc import errors, method
 from etcdkit.client.rpc.dialing import ANSWER_SECONDS, DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.health import Health
-from etcdkit.client.rpc.method import USE_DEFAULT, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Method, RpcTimeout
 from etcdkit.client.rpc.pool import CANCELLATION, Connection, Pool
 from etcdkit.client.rpc.request import is_read_only
 from etcdkit.client.rpc.rotation import Setbacks
@@ -144,7 +144,7 @@ class Caller:
         """For the subclass, so that it need not repeat the arguments above."""
 
     def call[Answer: Message](
-        self, target: Method[Answer], request: Message, timeout: float | None = USE_DEFAULT
+        self, target: Method[Answer], request: Message, timeout: RpcTimeout = USE_DEFAULT
     ) -> Answer:
         """Make one unary call, and repeat it if that is safe. `timeout` in seconds covers all attempts."""
         body = request.SerializeToString()
@@ -240,7 +240,7 @@ class Caller:
                 if stream is not None:
                     stream.cancel()
 
-    def authenticate(self, timeout: float | None = USE_DEFAULT) -> None:
+    def authenticate(self, timeout: RpcTimeout = USE_DEFAULT) -> None:
         """Get a token now; otherwise the first call does it. Does nothing if the cluster has authentication off."""
         request = rpc.AuthenticateRequest(name=self._user, password=self._password)
         try:
@@ -267,9 +267,9 @@ class Caller:
     def __exit__(self, *exc_info: object) -> None:
         self.close()
 
-    def deadline(self, timeout: float | None) -> float | None:
+    def deadline(self, timeout: RpcTimeout) -> float | None:
         """Return the deadline of a call that starts now, or None."""
-        seconds = self._command_timeout if timeout == USE_DEFAULT else timeout
+        seconds = self._command_timeout if timeout is USE_DEFAULT else timeout
         return None if seconds is None else monotonic() + seconds
 
     def tell(self, attempts: int, error: EtcdError) -> None:

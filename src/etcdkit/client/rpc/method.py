@@ -10,8 +10,11 @@ from google.protobuf.message import Message
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.rpc_table import HEDGE, ONCE, PAGE_BYTES_FIELD, READ, RPC_BY_NAME
 
-# The default for timeouts: the client's own timeout (None means: wait for ever).
-USE_DEFAULT: Final = -1.0
+# An argument was left out, where None has a meaning of its own. A call then has the client's timeout.
+USE_DEFAULT = sentinel("USE_DEFAULT")
+# Seconds. None is no limit, and zero or less has expired.
+type RpcTimeout = float | None | USE_DEFAULT
+
 # An export holds about five copies of a page.
 PAGE_BYTES_MAX: Final = 12 * 1024 * 1024
 # The writes that go through the log at any member. Changes of members check the quorum themselves.

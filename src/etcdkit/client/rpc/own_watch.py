@@ -15,6 +15,7 @@ from etcdkit.client.core.watch import Update
 from etcdkit.client.deadlines import seconds_until
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.dialing import DIAL_SECONDS, DIAL_SECONDS_DEFAULT
+from etcdkit.client.rpc.method import RpcTimeout
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingStream
@@ -36,7 +37,7 @@ class OwnWatcher(Watcher):
         self._turn = threading.Lock()  # held by the thread that uses the connection
         self._opening: _Opening | None = None
 
-    def start(self, timeout: float | None = None) -> None:
+    def start(self, timeout: RpcTimeout = None) -> None:
         with self._own_turn(None):
             super().start(timeout)
 

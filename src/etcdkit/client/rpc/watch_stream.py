@@ -51,7 +51,7 @@ class WatchStream(ABC):
         """Notice a member that hangs, and a cluster that goes back behind `after` or behind a response."""
         self.state.supervise(after or rpc.ResponseHeader())
 
-    def start(self, timeout: float | None = None) -> None:
+    def start(self, timeout: method.RpcTimeout = None) -> None:
         """Return once the server watches: changes from now on are seen. Raises EtcdError if that takes too long."""
         deadline = self._client.deadline(timeout)
         try:

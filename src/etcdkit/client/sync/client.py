@@ -21,10 +21,10 @@ from google.protobuf.message import Message
 from etcdkit.base.display.reprs import describe, without_passwords
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.core.failure import explain
-from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
+from etcdkit.client.durations import CallTimeout, Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.keys.folders import FolderReader
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
-from etcdkit.client.options import Default, Options, make_options
+from etcdkit.client.options import Options, make_options
 from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Method
@@ -82,10 +82,10 @@ class Client:
         key_password: Text | None = None,
         ssl_context: ssl.SSLContext | None = None,
         namespace: Text = "",
-        timeout: Duration | None | Default = Default.AUTO,
+        timeout: CallTimeout = USE_DEFAULT,
         discovery_srv: str = "",
         discovery_srv_name: str = "",
-        insecure_discovery: bool | Default = Default.AUTO,
+        insecure_discovery: bool | USE_DEFAULT = USE_DEFAULT,
         context: str | None = None,
     ) -> None:
         """`endpoints`: `host:port`, several with commas or as a sequence. Without them etcdctl's variables are read
@@ -116,7 +116,7 @@ class Client:
             key_password=key_password,
             ssl_context=ssl_context,
             namespace=namespace,
-            timeout=timeout if timeout is Default.AUTO else to_timeout(timeout),
+            timeout=to_timeout(timeout),
             discovery_srv=discovery_srv,
             discovery_srv_name=discovery_srv_name,
             insecure_discovery=insecure_discovery,
@@ -171,7 +171,7 @@ class Client:
     # -- keys
 
     def get(
-        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: Duration | None = USE_DEFAULT
+        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: CallTimeout = USE_DEFAULT
     ) -> KeyValue | None:
         """Return a key, or None if it does not exist.
 
@@ -199,7 +199,7 @@ class Client:
         revision: int = 0,
         keys_only: bool = False,
         page: int = PAGE_KEYS,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> Iterator[KeyValue]:
         """Yield all keys that begin with `prefix`, in their order, as they were at one revision.
 
@@ -227,7 +227,7 @@ class Client:
         for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
             yield from self.space.kvs(answer.kvs)
 
-    def read_all(self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
+    def read_all(self, prefix: Text = "", *, timeout: CallTimeout = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
         """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.
 
         ```python
@@ -238,7 +238,7 @@ class Client:
         return read_prefix(Scope(self), prefix, timeout=timeout)
 
     def children(
-        self, prefix: Text = "", *, separator: Text = "/", timeout: Duration | None = USE_DEFAULT
+        self, prefix: Text = "", *, separator: Text = "/", timeout: CallTimeout = USE_DEFAULT
     ) -> Iterator[FolderEntry]:
         """Yield the keys and folders right below `prefix`, in their order, as they were at one revision.
 
@@ -254,7 +254,7 @@ class Client:
             for entry in part:
                 yield FolderEntry(entry.name.removeprefix(self.space.namespace), entry.is_folder)
 
-    def history(self, key: Text, *, timeout: Duration | None = USE_DEFAULT) -> KeyHistory:
+    def history(self, key: Text, *, timeout: CallTimeout = USE_DEFAULT) -> KeyHistory:
         """Return the versions of a key, the newest first, back to its creation or to a compaction.
 
         ```python
@@ -266,7 +266,7 @@ class Client:
         """
         return KeyHistory(partial(self.call, timeout=timeout), self.space, self.space.key(key))
 
-    def count(self, prefix: Text = "", *, timeout: Duration | None = USE_DEFAULT) -> int:
+    def count(self, prefix: Text = "", *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
 
         ```python
@@ -285,7 +285,7 @@ class Client:
         *,
         lease: Lease | int = 0,
         ttl: Ttl | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> int:
         """Write a key; return the revision of the write.
 
@@ -310,7 +310,7 @@ class Client:
         *,
         lease: Lease | int = 0,
         ttl: Ttl | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> int | None:
         """Write a key that must not exist yet; return the revision, or None if it exists. `ttl` is as in `put`.
 
@@ -328,7 +328,7 @@ class Client:
             own_lease.revoke()
         return revision
 
-    def replace(self, found: KeyValue, value: Text, *, timeout: Duration | None = USE_DEFAULT) -> int | None:
+    def replace(self, found: KeyValue, value: Text, *, timeout: CallTimeout = USE_DEFAULT) -> int | None:
         """Write a key unless it has changed since it was read; return the revision, or None if it has changed.
 
         ```python
@@ -352,7 +352,7 @@ class Client:
         change: Callable[[KeyValue | None], Outcome[Text]],
         *,
         when: Condition | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> KeyValue:
         """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
 
@@ -373,7 +373,7 @@ class Client:
         work: Callable[[Stm], Outcome[Value]],
         *,
         when: Condition | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> Value:
         """Run a function that reads and writes any keys as one transaction; return its result.
 
@@ -393,7 +393,7 @@ class Client:
         """
         return run_transaction(Scope(self), work, when, timeout)
 
-    def delete(self, key: Text, *, timeout: Duration | None = USE_DEFAULT) -> bool:
+    def delete(self, key: Text, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.
 
         ```python
@@ -404,7 +404,7 @@ class Client:
         answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted > 0
 
-    def delete_prefix(self, prefix: Text, *, timeout: Duration | None = USE_DEFAULT) -> int:
+    def delete_prefix(self, prefix: Text, *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Delete all keys that begin with `prefix`; return how many there were.
 
         ```python
@@ -416,9 +416,7 @@ class Client:
         answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted
 
-    def remove(
-        self, key: Text | None = None, *, prefix: Text | None = None, timeout: Duration | None = USE_DEFAULT
-    ) -> int:
+    def remove(self, key: Text | None = None, *, prefix: Text | None = None, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Delete a key, or all that begin with `prefix`; return the revision of that, as `put` does.
 
         ```python
@@ -441,7 +439,7 @@ class Client:
 
     # -- leases without a block
 
-    def grant_lease(self, ttl: Ttl, *, timeout: Duration | None = USE_DEFAULT) -> int:
+    def grant_lease(self, ttl: Ttl, *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Return the id of a new lease that nothing renews: it ends after so many seconds, with its keys.
 
         ```python
@@ -451,7 +449,7 @@ class Client:
         """
         return (self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_ttl(ttl)), timeout=timeout)).ID
 
-    def renew_lease(self, lease: Lease | int, *, timeout: Duration | None = USE_DEFAULT) -> int:
+    def renew_lease(self, lease: Lease | int, *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.
 
         ```python
@@ -463,7 +461,7 @@ class Client:
         except EtcdError as error:
             raise explain(error) from None
 
-    def lease_time_left(self, lease: Lease | int, *, timeout: Duration | None = USE_DEFAULT) -> int | None:
+    def lease_time_left(self, lease: Lease | int, *, timeout: CallTimeout = USE_DEFAULT) -> int | None:
         """Return the whole seconds that a lease has left; None if it has ended.
 
         ```python
@@ -474,7 +472,7 @@ class Client:
         answer = self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
         return answer.TTL if answer.TTL >= 0 else None
 
-    def revoke_lease(self, lease: Lease | int, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    def revoke_lease(self, lease: Lease | int, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """End a lease now, and delete its keys. It may have ended already.
 
         ```python
@@ -627,7 +625,7 @@ class Client:
         return self._connections.current(is_exposed=True)
 
     def call[Answer: Message](
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
     ) -> Answer:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.
 
@@ -644,7 +642,7 @@ class Client:
         except EtcdError as error:
             raise explain(error, is_write=is_write(target)) from None
 
-    def _put_if(self, field: str, revision: int, put: PutRequest, timeout: Duration | None) -> int | None:
+    def _put_if(self, field: str, revision: int, put: PutRequest, timeout: CallTimeout) -> int | None:
         request = txn_request([compare(field, put.key, "=", revision)], [put])
         answer = self.call(method.KV_TXN, request, timeout=timeout)
         return answer.header.revision if answer.succeeded else None

@@ -23,6 +23,7 @@ from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.queues.backlog import Backlog, SpareLease
 from etcdkit.client.queues.format import PAUSED, TAKEN, WORKERS, name_of
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, delete_request, put_request, range_request, txn_request
 from etcdkit.client.sync.hold import attempt_seconds
 from etcdkit.client.sync.lease import STOP_SECONDS, Lease
@@ -62,7 +63,8 @@ class WorkerLease(Lease):
             if spare.expires_at - began_at > spare.ttl - spare.ttl / KEEP_ALIVES_PER_TTL:
                 return spare.id, spare.ttl, spare.expires_at
             with suppress(EtcdError):
-                seconds = min(attempt_seconds(spare.ttl), self._grant_timeout or spare.ttl)
+                timeout = self._grant_timeout
+                seconds = timeout if timeout is USE_DEFAULT else min(attempt_seconds(spare.ttl), timeout or spare.ttl)
                 borrow_rpc(self._client).lease.keep_alive_once(spare.id, timeout=seconds)
                 return spare.id, spare.ttl, began_at + spare.ttl
         self.chains, self._retires_at = 0, began_at + self.ttl

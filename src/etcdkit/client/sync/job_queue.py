@@ -11,7 +11,7 @@ from functools import partial
 from math import ceil
 
 from etcdkit.base.display.reprs import describe
-from etcdkit.client.durations import Duration, Ttl, to_timeout, to_ttl
+from etcdkit.client.durations import CallTimeout, Duration, Ttl, to_timeout, to_ttl
 from etcdkit.client.errors import Conflict, LeaseLost
 from etcdkit.client.operations import Condition, IsHeld, Operation
 from etcdkit.client.queues.backlog import Backlog, get_backlog
@@ -67,7 +67,7 @@ class JobQueue:
         id: str | None = None,
         delay: Duration = 0,
         when: Condition | None = None,
-        timeout: Duration | None = USE_DEFAULT,
+        timeout: CallTimeout = USE_DEFAULT,
     ) -> bool:
         """Add a job at the end; return False, and add nothing, if its `id` is in use.
 
@@ -93,7 +93,7 @@ class JobQueue:
         self._backlog.note_put(answer.header.revision)
         return job.read(answer.responses[0], scope.space)
 
-    def _put_after_last(self, scope: Scope, job: JobPut, timeout: Duration | None) -> rpc.TxnResponse | None:
+    def _put_after_last(self, scope: Scope, job: JobPut, timeout: CallTimeout) -> rpc.TxnResponse | None:
         """Save a read: the revision of the last put will do, unless another job has that or a later one."""
         if (revision := self._backlog.take_last_put()) is None:
             return None
@@ -177,11 +177,11 @@ class JobQueue:
         timetable = make_timetable(every, cron, timezone)
         return Schedule(self._client, self._prefix, to_bytes(name), to_bytes(value), timetable, overlap)
 
-    def _admin(self, timeout: Duration | None) -> QueueAdmin:
+    def _admin(self, timeout: CallTimeout) -> QueueAdmin:
         send = partial(Scope(self._client).call, timeout=timeout)
         return QueueAdmin(send, self._prefix, self._keep_ids_seconds)
 
-    def stats(self, *, timeout: Duration | None = USE_DEFAULT) -> QueueStats:
+    def stats(self, *, timeout: CallTimeout = USE_DEFAULT) -> QueueStats:
         """Return the number of jobs in each state, and the age of the oldest waiting one. It reads no job's value.
 
         ```python
@@ -191,7 +191,7 @@ class JobQueue:
         """
         return self._admin(timeout).stats()
 
-    def count(self, *, timeout: Duration | None = USE_DEFAULT) -> int:
+    def count(self, *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Return how many jobs wait, are delayed, or are taken.
 
         ```python
@@ -201,7 +201,7 @@ class JobQueue:
         stats = self.stats(timeout=timeout)
         return stats.waiting + stats.delayed + stats.running
 
-    def jobs(self, state: JobState, *, timeout: Duration | None = USE_DEFAULT) -> Iterator[JobInfo]:
+    def jobs(self, state: JobState, *, timeout: CallTimeout = USE_DEFAULT) -> Iterator[JobInfo]:
         """Yield the jobs that are "waiting", "delayed", "running" or "failed". It takes none of them.
 
         ```python
@@ -213,7 +213,7 @@ class JobQueue:
         """
         return self._admin(timeout).jobs(state)
 
-    def failed(self, *, timeout: Duration | None = USE_DEFAULT) -> Iterator[FailedJob]:
+    def failed(self, *, timeout: CallTimeout = USE_DEFAULT) -> Iterator[FailedJob]:
         """Yield the jobs that had no attempts left when the loop began, in the order of their failures.
 
         ```python
@@ -224,7 +224,7 @@ class JobQueue:
         for job in self.jobs("failed", timeout=timeout):
             yield FailedJob(self, job._key, job._header, job.value)
 
-    def get(self, id: str, *, timeout: Duration | None = USE_DEFAULT) -> JobInfo | None:
+    def get(self, id: str, *, timeout: CallTimeout = USE_DEFAULT) -> JobInfo | None:
         """Return the job that was put with this id; None if there is none, or if it is finished.
 
         ```python
@@ -234,7 +234,7 @@ class JobQueue:
         """
         return self._admin(timeout).get(_checked_id(id))
 
-    def cancel(self, id: str, *, timeout: Duration | None = USE_DEFAULT) -> bool:
+    def cancel(self, id: str, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
         """Remove the job with this id. Return False if there is none. Raise JobRunning if a worker has it.
 
         ```python
@@ -245,7 +245,7 @@ class JobQueue:
         """
         return self._admin(timeout).cancel(_checked_id(id))
 
-    def pause(self, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    def pause(self, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """Let no worker take a job until `resume`. Running jobs go on, and the queue still accepts new ones.
 
         ```python
@@ -254,7 +254,7 @@ class JobQueue:
         """
         self._admin(timeout).pause()
 
-    def resume(self, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    def resume(self, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """End a pause.
 
         ```python
@@ -271,7 +271,7 @@ class FailedJob(JobInfo):
         super().__init__("failed", key, header, value)
         self._queue = queue
 
-    def retry(self, *, timeout: Duration | None = USE_DEFAULT) -> bool:
+    def retry(self, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
         """Add it to the queue again, with all attempts. Return False if it was retried or deleted already.
 
         ```python
@@ -281,7 +281,7 @@ class FailedJob(JobInfo):
         """
         return self._queue._admin(timeout).retry(self)
 
-    def delete(self, *, timeout: Duration | None = USE_DEFAULT) -> bool:
+    def delete(self, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
         """Delete it. Return False if it was retried or deleted already.
 
         ```python

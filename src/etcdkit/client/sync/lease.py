@@ -14,7 +14,7 @@ from etcdkit.client.durations import Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import RpcClient
-from etcdkit.client.rpc.method import USE_DEFAULT, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Method, RpcTimeout
 from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lifecycle import END_SECONDS
 from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, detach, shielded, sleep
@@ -51,7 +51,7 @@ class Lease:
         self._keeper = Keeper(client)
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
-        self._grant_timeout: float | None = USE_DEFAULT
+        self._grant_timeout: RpcTimeout = USE_DEFAULT
         self._end_seconds = END_SECONDS
         self._is_given_up = False  # its waiter has not got what it waited for
         self._has_looked = False  # the background work has run in time since the last renewal

@@ -11,11 +11,11 @@ from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import FAILED_PRECONDITION, EtcdError, NotLeader
 from etcdkit.client.core.attempts import leader_endpoints
 from etcdkit.client.core.failure import explain
-from etcdkit.client.durations import Duration
+from etcdkit.client.durations import CallTimeout
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.endpoint import choose_member_urls
-from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT, RpcTimeout
 from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.runtime import sync_file
 from etcdkit.client.sync.scope import Scope
@@ -31,7 +31,7 @@ DIGEST_BYTES: Final = 32
 def download_snapshot(
     client: RpcClient,
     path: str | os.PathLike[str],
-    open_timeout: float | None,
+    open_timeout: RpcTimeout,
     on_part: Callable[[], None] = lambda: None,
 ) -> str:
     """Write a member's database to a file, check its SHA-256, and sync it. Return the member's storage version.
@@ -73,7 +73,7 @@ class Maintenance:
     def __repr__(self) -> str:
         return describe(self, client=self._client)
 
-    def status(self, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT) -> Status:
+    def status(self, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT) -> Status:
         """Return what a member says of itself.
 
         ```python
@@ -95,7 +95,7 @@ class Maintenance:
             tuple(answer.errors),
         )
 
-    def compact(self, revision: int, *, physical: bool = False, timeout: Duration | None = USE_DEFAULT) -> None:
+    def compact(self, revision: int, *, physical: bool = False, timeout: CallTimeout = USE_DEFAULT) -> None:
         """Remove the history before `revision`; with `physical`, wait until the space is free.
 
         ```python
@@ -106,7 +106,7 @@ class Maintenance:
         request = rpc.CompactionRequest(revision=revision, physical=physical)
         self._client.call(method.KV_COMPACT, request, timeout=timeout)
 
-    def defragment(self, endpoint: str, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    def defragment(self, endpoint: str, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """Give the free space of one member back to its file system. Until it is done, a Go member answers no request.
 
         ```python
@@ -116,7 +116,7 @@ class Maintenance:
         """
         self._client.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), endpoint, timeout=timeout)
 
-    def hash_kv(self, endpoint: str = "", *, revision: int = 0, timeout: Duration | None = USE_DEFAULT) -> int:
+    def hash_kv(self, endpoint: str = "", *, revision: int = 0, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Return a hash of the keys and their history up to a revision (0: the newest). Equal on all members.
 
         ```python

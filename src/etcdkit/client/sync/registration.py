@@ -7,7 +7,7 @@ from weakref import WeakValueDictionary
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
-from etcdkit.client.durations import Duration, Ttl, to_ttl
+from etcdkit.client.durations import CallTimeout, Ttl, to_ttl
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
@@ -101,7 +101,7 @@ class Registration(BlockWork):
             if self._hold is not None:
                 self._hold._end()
 
-    def update(self, value: Text, *, timeout: Duration | None = USE_DEFAULT) -> None:
+    def update(self, value: Text, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """Give the key a new value. It is also the one that is written after a loss, even if this call fails.
 
         ```python

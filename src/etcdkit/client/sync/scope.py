@@ -8,7 +8,7 @@ from google.protobuf.message import Message
 
 from etcdkit.base.errors import CANCELED
 from etcdkit.client.core.failure import CLOSED_REASON
-from etcdkit.client.durations import Duration
+from etcdkit.client.durations import CallTimeout
 from etcdkit.client.errors import Closed, NotSent
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT, Method
@@ -44,12 +44,12 @@ class Scope:
         return self._client.rpc
 
     def call[Answer: Message](
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: Duration | None = USE_DEFAULT
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
     ) -> Answer:
         endpoints = (endpoint,) if endpoint else ()
         return self._send(lambda: self._client.call(target, request, *endpoints, timeout=timeout))
 
-    def put(self, key: Text, value: Text, *, lease: int = 0, timeout: Duration | None = USE_DEFAULT) -> int:
+    def put(self, key: Text, value: Text, *, lease: int = 0, timeout: CallTimeout = USE_DEFAULT) -> int:
         return self._send(lambda: self._client.put(key, value, lease=lease, timeout=timeout))
 
     def open_watch(self, request: WatchCreateRequest) -> Watcher:

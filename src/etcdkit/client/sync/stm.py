@@ -12,11 +12,11 @@ from typing import Final
 from etcdkit.base.display.reprs import describe
 from etcdkit.base.errors import Compacted
 from etcdkit.client.deadlines import deadline_after, seconds_until
-from etcdkit.client.durations import Duration, to_timeout
+from etcdkit.client.durations import CallTimeout, to_timeout
 from etcdkit.client.errors import Conflict, LeaseLost
 from etcdkit.client.operations import Condition, IsHeld, delete, lease_id, mod, put
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT, RpcTimeout
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.runtime import Outcome, resolve, sleep
@@ -30,27 +30,29 @@ ATTEMPTS_MAX: Final = 1_000
 # The pause after a conflict is random, and its bound grows: writers that have met do not meet again at once.
 PAUSE_SECONDS_STEP: Final = 0.002
 PAUSE_SECONDS_MAX: Final = 0.05
-# A request near the end gets so long, or the whole timeout if that is less: cut short, a write would leave doubt.
+# A request near the end gets this long, or the whole timeout if that is less: cut short, a write would leave doubt.
 REQUEST_SECONDS_MIN: Final = 2.0
 
 
 class Attempts:
     """The attempts of one call. Its own `timeout` covers them all; the client's covers each request."""
 
-    def __init__(self, timeout: Duration | None) -> None:
-        timeout = to_timeout(timeout)
-        self._has_default = timeout == USE_DEFAULT
-        self._deadline = None if self._has_default else deadline_after(timeout)
-        self._least_seconds = min(timeout or 0.0, REQUEST_SECONDS_MIN)
+    def __init__(self, timeout: CallTimeout) -> None:
+        self._has_default = timeout is USE_DEFAULT
+        seconds = None if timeout is USE_DEFAULT else to_timeout(timeout)
+        self._deadline = deadline_after(seconds)
+        self._least_seconds = min(seconds or 0.0, REQUEST_SECONDS_MIN)
         self._conflicts = 0
 
     @property
-    def timeout(self) -> float | None:
+    def timeout(self) -> RpcTimeout:
         """For the next request. Raise Conflict if no time is left: a write that is not sent leaves no doubt."""
-        seconds = USE_DEFAULT if self._has_default else seconds_until(self._deadline)
+        if self._has_default:
+            return USE_DEFAULT
+        seconds = seconds_until(self._deadline)
         if seconds == 0:
             raise Conflict if self._conflicts else Conflict("the timeout was over before anything was written")
-        return seconds if seconds is None or self._has_default else max(seconds, self._least_seconds)
+        return None if seconds is None else max(seconds, self._least_seconds)
 
     def pause(self) -> None:
         """Wait after a conflict. Raise Conflict if there shall be no further attempt."""
@@ -147,7 +149,7 @@ def run_transaction[Value](
     client: Store,
     work: Callable[[Stm], Outcome[Value]],
     when: Condition | None,
-    timeout: Duration | None,
+    timeout: CallTimeout,
 ) -> Value:
     """See `Client.transact`."""
     attempts = Attempts(timeout)
@@ -172,7 +174,7 @@ def update_key(
     key: Text,
     change: Callable[[KeyValue | None], Outcome[Text]],
     when: Condition | None,
-    timeout: Duration | None,
+    timeout: CallTimeout,
 ) -> KeyValue:
     """See `Client.update`."""
 

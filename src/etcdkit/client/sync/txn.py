@@ -2,7 +2,7 @@
 """A transaction: conditions, and what to do if they hold or not, as one step of the cluster."""
 
 from etcdkit.base.display.reprs import describe
-from etcdkit.client.durations import Duration
+from etcdkit.client.durations import CallTimeout
 from etcdkit.client.operations import Condition, Operation, TxnResult
 from etcdkit.client.queues.format import JOBS, JobPut
 from etcdkit.client.rpc import method
@@ -41,7 +41,7 @@ def _build(operations: tuple[Operation, ...], space: Space, revision: int) -> li
     return requests
 
 
-def read_revision(client: Store, jobs: list[JobPut], timeout: Duration | None) -> int:
+def read_revision(client: Store, jobs: list[JobPut], timeout: CallTimeout) -> int:
     """Return the revision for the keys of new jobs; 0 if none needs one."""
     for job in jobs:
         if not job.delay_seconds:
@@ -104,7 +104,7 @@ class Txn:
         self._otherwise += _checked(operations, "otherwise() takes put(), get() and delete() of etcdkit")
         return self
 
-    def commit(self, *, timeout: Duration | None = USE_DEFAULT) -> TxnResult:
+    def commit(self, *, timeout: CallTimeout = USE_DEFAULT) -> TxnResult:
         """Carry it out. Either all operations of one case are done, or none.
 
         ```python

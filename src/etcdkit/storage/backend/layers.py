@@ -42,7 +42,7 @@ READ_BYTES_MAX: Final = 512 * 1024
 # It ends earlier if so many records had to come from the disk; with read-ahead, which may load megabytes, after one.
 DISK_READS_MAX: Final = 4
 
-_MISSING: Final[Any] = object()
+_MISSING = sentinel("_MISSING")
 _EMPTY: Final = empty_tables()
 
 

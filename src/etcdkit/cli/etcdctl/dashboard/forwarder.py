@@ -41,7 +41,7 @@ DOUBT_SECONDS: Final = 1.0
 PERMISSION_SECONDS: Final = 1.0
 
 
-def _timeout_of[Answer: Message](target: Method[Answer]) -> float | None:
+def _timeout_of[Answer: Message](target: Method[Answer]) -> method.RpcTimeout:
     """These calls take as long as the data are large."""
     return None if target.path in (method.MAINTENANCE_DEFRAGMENT.path, method.KV_COMPACT.path) else USE_DEFAULT
 
