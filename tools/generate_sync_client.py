@@ -27,7 +27,7 @@ OF_RPC: Final = {
 }
 WORDS: Final = (
     (r"(?s)^ *# async only\n.*?# end\n", ""),
-    (r"^(from typing import .*), overload  # async only$", r"\1"),
+    (r"^from typing import overload  # async only\n", ""),
     (r"^(from collections.abc import .*)Awaitable, ", r"\1"),
     (r"\bAwaitable\[(\w+)\]", r"\1"),
     (r"\bawait ", ""),

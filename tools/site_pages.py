@@ -122,16 +122,19 @@ def reference_text() -> str:
         else:
             names = [f"{package}.{name}" for name in listed if not name.endswith("_pb2")]
         shown = [name for name in names if name.removeprefix(ERRORS) not in tabled]
-        inherited = ", inherited_members: true" if package == "etcdkit.client.rpc" else ""
         if shown:
-            lines += [
-                f"## {package}",
-                "",
-                *[f"::: {name}\n    options: {{heading_level: 3{inherited}{filters_of(name)}}}\n" for name in shown],
-            ]
+            lines += [f"## {package}", ""]
+        for name in shown:
+            lines.append(f"::: {name}\n    options: {{heading_level: 3{bases_of(name)}{filters_of(name)}}}\n")
         if len(shown) < len(names):
             lines += ["### Errors of etcd", "", "All are subclasses of `EtcdError`.", "", *error_table(), ""]
     return "\n".join(lines)
+
+
+def bases_of(name: str) -> str:
+    """Return the options that show the methods which a client inherits, before its own."""
+    # A class has no `__all__`, so its members stay in the order of its bases.
+    return ", inherited_members: true, members_order: __all__" if name.endswith("Client") else ""
 
 
 def filters_of(name: str) -> str:

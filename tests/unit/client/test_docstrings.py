@@ -27,9 +27,10 @@ def docstrings(name: str) -> Iterator[tuple[str, str]]:
     """Yield the docstrings of a public name and of its methods."""
     owner = getattr(etcdkit, name)
     yield name, inspect.getdoc(owner) or ""
-    for method, function in vars(owner).items():
-        if inspect.isfunction(function) and not method.startswith("_"):
-            yield f"{name}.{method}", inspect.getdoc(function) or ""
+    for part in reversed(owner.__mro__) if name.endswith("Client") else [owner]:
+        for method, function in vars(part).items():
+            if inspect.isfunction(function) and not method.startswith("_"):
+                yield f"{name}.{method}", inspect.getdoc(function) or ""
 
 
 async def run_examples(names: tuple[str, ...], client: object) -> None:

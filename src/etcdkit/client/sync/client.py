@@ -7,67 +7,55 @@
 
 It connects with the first request. A request that failed is repeated on another member if that cannot do harm: reads
 always, writes only if they were certainly not sent.
+
+This module has its arguments, leases and recipes. It inherits from `key_calls`, and that from `base_client`.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
-from functools import partial
 from os import PathLike, fspath
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
-from google.protobuf.message import Message
-
-from etcdkit.base.display.reprs import describe, without_passwords
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.core.failure import explain
 from etcdkit.client.durations import CallTimeout, Duration, Ttl, to_timeout, to_ttl
-from etcdkit.client.keys.folders import FolderReader
-from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
+from etcdkit.client.operations import lease_id
 from etcdkit.client.options import Options, make_options
-from etcdkit.client.queues.backlog import Backlogs
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.method import USE_DEFAULT, Method
-from etcdkit.client.rpc.request import compare, txn_request, watch_request
-from etcdkit.client.space import Text, to_bytes, to_number
+from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.request import watch_request
+from etcdkit.client.space import Text, to_number
 from etcdkit.client.sync.auth import Auth
+from etcdkit.client.sync.base_client import BaseClient
 from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.election import Election
-from etcdkit.client.sync.expiring import OwnLease
 from etcdkit.client.sync.job_queue import JobQueue
-from etcdkit.client.sync.keys import KeyHistory, read_parts
+from etcdkit.client.sync.key_calls import KeyCalls
 from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.lifecycle import Lifecycle
 from etcdkit.client.sync.lock import Lock
 from etcdkit.client.sync.login import SharedLogin
 from etcdkit.client.sync.maintenance import Maintenance
 from etcdkit.client.sync.mirror import Mirror
-from etcdkit.client.sync.pages import PAGE_KEYS, read_pages, read_prefix
 from etcdkit.client.sync.registration import Registration
-from etcdkit.client.sync.runtime import Connections, Outcome, current_caller
-from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.semaphore import Semaphore
 from etcdkit.client.sync.settings import Settings
-from etcdkit.client.sync.stm import Stm, run_transaction, update_key
 from etcdkit.client.sync.store import borrow_rpc
-from etcdkit.client.sync.txn import Txn
 from etcdkit.client.sync.watch import Watch
-from etcdkit.client.values import Event, FolderEntry, KeyValue, Order
-from etcdkit.client.writes import GRANT, REVOKE, is_write
+from etcdkit.client.values import Event
+from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     import ssl
 
-    from etcdkit.client.rpc.client import RpcClient
-    from etcdkit.client.rpc.watch import Watcher
-    from etcdkit.pb.rpc_pb2 import PutRequest
 
 # By identity, the clients whose cluster the environment has chosen. The fixture `etcd_env` stops the earlier ones.
 FROM_ENVIRONMENT: WeakValueDictionary[int, Client] = WeakValueDictionary()
 
 
-class Client:
+class Client(KeyCalls):
     """All members of one cluster. Keys and values are text (sent as UTF-8) or bytes; what comes back is bytes."""
 
     def __init__(
@@ -122,320 +110,13 @@ class Client:
             insecure_discovery=insecure_discovery,
             context=context,
         )
-        self.options = options
-        self.space = options.space
-        self._lifecycle = Lifecycle()
-        self._connections = Connections(options, self._lifecycle)
-        self._login = self._connections.login = SharedLogin(self._connections, options.timeout)
+        super().__init__(options)
         self._spare = _Spare(options, self._login, self._lifecycle)
-        self._backlogs: Backlogs = {}
         self.cluster = Cluster(self)
         self.maintenance = Maintenance(self)
         self.auth = Auth(self)
         if options.follows_environment:
             FROM_ENVIRONMENT[id(self)] = self
-
-    def __repr__(self) -> str:
-        endpoints = without_passwords(self.options.endpoints)
-        return describe(
-            self, endpoints=endpoints, user=self.options.user or None, namespace=self.space.namespace or None
-        )
-
-    def __enter__(self) -> Client:
-        self._lifecycle.enter_block()
-        return self
-
-    def __exit__(self, *exc_info: object) -> None:
-        if self._lifecycle.leave_block():
-            caller = current_caller()
-            try:
-                self._lifecycle.leaving.add(caller)  # not an argument: the `close` of a subclass takes none
-                self.close()
-            finally:
-                self._lifecycle.leaving.discard(caller)
-
-    def close(self) -> None:
-        """End the calls, watches, mirrors and waits that have begun, and their connections. Later calls connect again.
-
-        Leases, locks and registrations go on until their own blocks end.
-
-        ```python
-        client.close()
-        ```
-        """
-        if self._lifecycle.maybe_close():
-            self._connections.close()
-            self._login.close()
-            self._lifecycle.wait_settled()
-
-    # -- keys
-
-    def get(
-        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: CallTimeout = USE_DEFAULT
-    ) -> KeyValue | None:
-        """Return a key, or None if it does not exist.
-
-        ```python
-        found = client.get("price")
-        print(found.text if found else "no price yet")
-        ```
-
-        `revision`: as it was then. `serializable`: any member answers from what it has, which is faster and may be old.
-        """
-        revision = to_number(revision or 0, "revision")
-        request = rpc.RangeRequest(key=self.space.key(key), revision=revision, serializable=serializable)
-        answer = self.call(method.KV_RANGE, request, timeout=timeout)
-        return self.space.kv(answer.kvs[0]) if answer.kvs else None
-
-    def scan(
-        self,
-        prefix: Text = "",
-        *,
-        start: Text | None = None,
-        end: Text | None = None,
-        limit: int | None = None,
-        order: Order = "key",
-        reverse: bool = False,
-        revision: int = 0,
-        keys_only: bool = False,
-        page: int = PAGE_KEYS,
-        timeout: CallTimeout = USE_DEFAULT,
-    ) -> Iterator[KeyValue]:
-        """Yield all keys that begin with `prefix`, in their order, as they were at one revision.
-
-        ```python
-        for found in client.scan("users/"):
-            print(found.name, found.text)
-        for found in client.scan("users/", order="mod", reverse=True, limit=3):
-            print("changed lately:", found.name)
-        ```
-
-        `start`, `end`: only the keys from `start` on and before `end`; both are whole keys. `order`: by "key", by the
-        revision of "create" or "mod", by "version" or by "value". With `keys_only`, etcd 3.7 also leaves out `lease`.
-
-        In the order of keys they are read in pages of so many keys; in other orders with one request. Raise Compacted
-        if the revision is removed meanwhile.
-        """
-        request = sorted_range(order, reverse=reverse)
-        if limit is not None and limit < 0:
-            raise ValueError(f"limit is a number of keys, or None for all; not {limit}")
-        bounds = self.space.find_between(prefix, start, end)
-        if bounds is None or limit == 0:
-            return
-        request.key, request.range_end = bounds
-        request.revision, request.keys_only = to_number(revision or 0, "revision"), keys_only
-        for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
-            yield from self.space.kvs(answer.kvs)
-
-    def read_all(self, prefix: Text = "", *, timeout: CallTimeout = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
-        """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.
-
-        ```python
-        revision, settings = client.read_all("config/")
-        changes = client.watch(prefix="config/", since=revision + 1)
-        ```
-        """
-        return read_prefix(Scope(self), prefix, timeout=timeout)
-
-    def children(
-        self, prefix: Text = "", *, separator: Text = "/", timeout: CallTimeout = USE_DEFAULT
-    ) -> Iterator[FolderEntry]:
-        """Yield the keys and folders right below `prefix`, in their order, as they were at one revision.
-
-        ```python
-        for child in client.children("users/"):
-            print(child.name, child.is_folder)
-        ```
-
-        The keys inside a folder are not read. Raise Compacted if the revision is removed meanwhile.
-        """
-        reader = FolderReader(self.space.key(prefix), to_bytes(separator))
-        for part in read_parts(partial(self.call, timeout=timeout), reader):
-            for entry in part:
-                yield FolderEntry(entry.name.removeprefix(self.space.namespace), entry.is_folder)
-
-    def history(self, key: Text, *, timeout: CallTimeout = USE_DEFAULT) -> KeyHistory:
-        """Return the versions of a key, the newest first, back to its creation or to a compaction.
-
-        ```python
-        history = client.history("price")
-        for version in history:
-            print(version.mod_revision, version.text)
-        print(history.end)
-        ```
-        """
-        return KeyHistory(partial(self.call, timeout=timeout), self.space, self.space.key(key))
-
-    def count(self, prefix: Text = "", *, timeout: CallTimeout = USE_DEFAULT) -> int:
-        """Return how many keys begin with `prefix`.
-
-        ```python
-        workers = client.count("workers/")
-        ```
-        """
-        first, end = self.space.prefix(prefix)
-        request = rpc.RangeRequest(key=first, range_end=end, count_only=True)
-        answer = self.call(method.KV_RANGE, request, timeout=timeout)
-        return answer.count
-
-    def put(
-        self,
-        key: Text,
-        value: Text,
-        *,
-        lease: Lease | int = 0,
-        ttl: Ttl | None = None,
-        timeout: CallTimeout = USE_DEFAULT,
-    ) -> int:
-        """Write a key; return the revision of the write.
-
-        ```python
-        revision = client.put("price", "12")
-        ```
-
-        `ttl`: the key gets a lease of its own, and is deleted after so many seconds. That takes a second request.
-        """
-        request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
-        if ttl is None:
-            answer = self.call(method.KV_PUT, request, timeout=timeout)
-        else:
-            with OwnLease(partial(self.call, timeout=timeout), request, ttl):
-                answer = self.call(method.KV_PUT, request, timeout=timeout)
-        return answer.header.revision
-
-    def put_new(
-        self,
-        key: Text,
-        value: Text,
-        *,
-        lease: Lease | int = 0,
-        ttl: Ttl | None = None,
-        timeout: CallTimeout = USE_DEFAULT,
-    ) -> int | None:
-        """Write a key that must not exist yet; return the revision, or None if it exists. `ttl` is as in `put`.
-
-        ```python
-        if client.put_new("users/anna", "Anna") is None:
-            print("the name is taken")
-        ```
-        """
-        request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
-        if ttl is None:
-            return self._put_if("create", 0, request, timeout)
-        with OwnLease(partial(self.call, timeout=timeout), request, ttl) as own_lease:
-            revision = self._put_if("create", 0, request, timeout)
-        if revision is None:
-            own_lease.revoke()
-        return revision
-
-    def replace(self, found: KeyValue, value: Text, *, timeout: CallTimeout = USE_DEFAULT) -> int | None:
-        """Write a key unless it has changed since it was read; return the revision, or None if it has changed.
-
-        ```python
-        found = client.get("price")
-        if found is not None and client.replace(found, "13") is None:
-            print("another client has changed the price")
-        ```
-
-        The key keeps its lease.
-        """
-        if not hasattr(found, "mod_revision"):
-            raise TypeError(f"replace() takes a key that get() has returned, not {type(found).__name__}")
-        request = rpc.PutRequest(key=self.space.key(found.key), value=to_bytes(value), lease=found.lease)
-        # An answer without values may lack the lease: then the cluster must keep the one that it knows.
-        request.ignore_lease = found.mod_revision > 0 and not found.lease
-        return self._put_if("mod", found.mod_revision, request, timeout)
-
-    def update(
-        self,
-        key: Text,
-        change: Callable[[KeyValue | None], Outcome[Text]],
-        *,
-        when: Condition | None = None,
-        timeout: CallTimeout = USE_DEFAULT,
-    ) -> KeyValue:
-        """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
-
-        ```python
-        counter = client.update("counter", lambda old: str(int(old.text) + 1 if old else 1))
-        ```
-
-        If another client writes the key in between, `change` is called again, so it must have no other effects. The key
-        keeps its lease. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
-
-        With `when=lock.is_held` it writes only while the lock is held, and raises LeaseLost otherwise. Any other
-        condition that does not hold raises Conflict.
-        """
-        return update_key(Scope(self), key, change, when, timeout)
-
-    def transact[Value](
-        self,
-        work: Callable[[Stm], Outcome[Value]],
-        *,
-        when: Condition | None = None,
-        timeout: CallTimeout = USE_DEFAULT,
-    ) -> Value:
-        """Run a function that reads and writes any keys as one transaction; return its result.
-
-        ```python
-        def swap(stm: Stm) -> None:
-            a, b = stm.get("a"), stm.get("b")
-            stm.put("a", b.value if b else "")
-            stm.put("b", a.value if a else "")
-
-
-        client.transact(swap)
-        ```
-
-        If another client changes a key that was read, `work` is called again, so it must have no other effects. If it
-        raises, nothing is written. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
-        `when` is as in `update`.
-        """
-        return run_transaction(Scope(self), work, when, timeout)
-
-    def delete(self, key: Text, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
-        """Delete a key; return whether it existed.
-
-        ```python
-        existed = client.delete("price")
-        ```
-        """
-        request = rpc.DeleteRangeRequest(key=self.space.key(key))
-        answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
-        return answer.deleted > 0
-
-    def delete_prefix(self, prefix: Text, *, timeout: CallTimeout = USE_DEFAULT) -> int:
-        """Delete all keys that begin with `prefix`; return how many there were.
-
-        ```python
-        client.delete_prefix("sessions/")
-        ```
-        """
-        first, end = self.space.prefix(prefix)
-        request = rpc.DeleteRangeRequest(key=first, range_end=end)
-        answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
-        return answer.deleted
-
-    def remove(self, key: Text | None = None, *, prefix: Text | None = None, timeout: CallTimeout = USE_DEFAULT) -> int:
-        """Delete a key, or all that begin with `prefix`; return the revision of that, as `put` does.
-
-        ```python
-        revision = client.remove("price")
-        ```
-
-        If there was nothing to delete, it is the present revision.
-        """
-        request = delete(key, prefix=prefix).build(self.space)
-        return (self.call(method.KV_DELETE_RANGE, request, timeout=timeout)).header.revision
-
-    def txn(self) -> Txn:
-        """Begin a transaction.
-
-        ```python
-        result = client.txn().when(missing("b")).then(put("b", "1")).otherwise(get("b")).commit()
-        ```
-        """
-        return Txn(self)
 
     # -- leases without a block
 
@@ -605,48 +286,6 @@ class Client:
         """
         return Settings(self, model, prefix, on_change)
 
-    # -- below
-
-    def open_watch(self, request: rpc.WatchCreateRequest) -> Watcher:
-        """Return a watch like those of `client.rpc`, which ends when this client is closed.
-
-        ```python
-        from etcdkit.pb import rpc_pb2
-
-        changes = client.open_watch(rpc_pb2.WatchCreateRequest(key=b"price"))
-        changes.close()
-        ```
-        """
-        return self._connections.watch(request)
-
-    @property
-    def rpc(self) -> RpcClient:
-        """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
-        return self._connections.current(is_exposed=True)
-
-    def call[Answer: Message](
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
-    ) -> Answer:
-        """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.
-
-        ```python
-        from etcdkit.client.rpc import method
-        from etcdkit.pb import rpc_pb2
-
-        answer = client.call(method.KV_RANGE, rpc_pb2.RangeRequest(key=b"price"))
-        ```
-        """
-        try:
-            client = self._connections.current((endpoint,) if endpoint else ())
-            return client.call(target, request, to_timeout(timeout))
-        except EtcdError as error:
-            raise explain(error, is_write=is_write(target)) from None
-
-    def _put_if(self, field: str, revision: int, put: PutRequest, timeout: CallTimeout) -> int | None:
-        request = txn_request([compare(field, put.key, "=", revision)], [put])
-        answer = self.call(method.KV_TXN, request, timeout=timeout)
-        return answer.header.revision if answer.succeeded else None
-
 
 class _Spare(Client):
     """An `Store` with the settings and the login of a client, and its own connections. See `keeper`."""
@@ -657,11 +296,6 @@ class _Spare(Client):
     close = Client.close
 
     def __init__(self, options: Options, login: SharedLogin, owner_lifecycle: Lifecycle) -> None:
+        BaseClient.__init__(self, options, login)
         self.owner_lifecycle = owner_lifecycle
-        self.options = options
-        self.space = options.space
-        self._lifecycle = Lifecycle()
-        self._connections = Connections(options, self._lifecycle)
-        self._login = self._connections.login = login
-        self._backlogs = {}
         self._spare = self

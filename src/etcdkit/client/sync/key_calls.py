@@ -1,0 +1,300 @@
+# Generated from client/aio/key_calls.py by tools/generate_sync_client.py. Do not edit.
+"""The methods of `Client` that read, write and delete keys."""
+
+from collections.abc import Callable, Iterator
+from functools import partial
+
+from etcdkit.client.durations import CallTimeout, Ttl
+from etcdkit.client.keys.folders import FolderReader
+from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.request import compare, txn_request
+from etcdkit.client.space import Text, to_bytes, to_number
+from etcdkit.client.sync.base_client import BaseClient
+from etcdkit.client.sync.expiring import OwnLease
+from etcdkit.client.sync.keys import KeyHistory, read_parts
+from etcdkit.client.sync.lease import Lease
+from etcdkit.client.sync.pages import PAGE_KEYS, read_pages, read_prefix
+from etcdkit.client.sync.runtime import Outcome
+from etcdkit.client.sync.scope import Scope
+from etcdkit.client.sync.stm import Stm, run_transaction, update_key
+from etcdkit.client.sync.txn import Txn
+from etcdkit.client.values import FolderEntry, KeyValue, Order
+from etcdkit.pb import rpc_pb2 as rpc
+
+
+class KeyCalls(BaseClient):
+    """Each request goes through `call`, which a program may have wrapped."""
+
+    def get(
+        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: CallTimeout = USE_DEFAULT
+    ) -> KeyValue | None:
+        """Return a key, or None if it does not exist.
+
+        ```python
+        found = client.get("price")
+        print(found.text if found else "no price yet")
+        ```
+
+        `revision`: as it was then. `serializable`: any member answers from what it has, which is faster and may be old.
+        """
+        revision = to_number(revision or 0, "revision")
+        request = rpc.RangeRequest(key=self.space.key(key), revision=revision, serializable=serializable)
+        answer = self.call(method.KV_RANGE, request, timeout=timeout)
+        return self.space.kv(answer.kvs[0]) if answer.kvs else None
+
+    def scan(
+        self,
+        prefix: Text = "",
+        *,
+        start: Text | None = None,
+        end: Text | None = None,
+        limit: int | None = None,
+        order: Order = "key",
+        reverse: bool = False,
+        revision: int = 0,
+        keys_only: bool = False,
+        page: int = PAGE_KEYS,
+        timeout: CallTimeout = USE_DEFAULT,
+    ) -> Iterator[KeyValue]:
+        """Yield all keys that begin with `prefix`, in their order, as they were at one revision.
+
+        ```python
+        for found in client.scan("users/"):
+            print(found.name, found.text)
+        for found in client.scan("users/", order="mod", reverse=True, limit=3):
+            print("changed lately:", found.name)
+        ```
+
+        `start`, `end`: only the keys from `start` on and before `end`; both are whole keys. `order`: by "key", by the
+        revision of "create" or "mod", by "version" or by "value". With `keys_only`, etcd 3.7 also leaves out `lease`.
+
+        In the order of keys they are read in pages of so many keys; in other orders with one request. Raise Compacted
+        if the revision is removed meanwhile.
+        """
+        request = sorted_range(order, reverse=reverse)
+        if limit is not None and limit < 0:
+            raise ValueError(f"limit is a number of keys, or None for all; not {limit}")
+        bounds = self.space.find_between(prefix, start, end)
+        if bounds is None or limit == 0:
+            return
+        request.key, request.range_end = bounds
+        request.revision, request.keys_only = to_number(revision or 0, "revision"), keys_only
+        for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
+            yield from self.space.kvs(answer.kvs)
+
+    def read_all(self, prefix: Text = "", *, timeout: CallTimeout = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
+        """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.
+
+        ```python
+        revision, settings = client.read_all("config/")
+        changes = client.watch(prefix="config/", since=revision + 1)
+        ```
+        """
+        return read_prefix(Scope(self), prefix, timeout=timeout)
+
+    def children(
+        self, prefix: Text = "", *, separator: Text = "/", timeout: CallTimeout = USE_DEFAULT
+    ) -> Iterator[FolderEntry]:
+        """Yield the keys and folders right below `prefix`, in their order, as they were at one revision.
+
+        ```python
+        for child in client.children("users/"):
+            print(child.name, child.is_folder)
+        ```
+
+        The keys inside a folder are not read. Raise Compacted if the revision is removed meanwhile.
+        """
+        reader = FolderReader(self.space.key(prefix), to_bytes(separator))
+        for part in read_parts(partial(self.call, timeout=timeout), reader):
+            for entry in part:
+                yield FolderEntry(entry.name.removeprefix(self.space.namespace), entry.is_folder)
+
+    def history(self, key: Text, *, timeout: CallTimeout = USE_DEFAULT) -> KeyHistory:
+        """Return the versions of a key, the newest first, back to its creation or to a compaction.
+
+        ```python
+        history = client.history("price")
+        for version in history:
+            print(version.mod_revision, version.text)
+        print(history.end)
+        ```
+        """
+        return KeyHistory(partial(self.call, timeout=timeout), self.space, self.space.key(key))
+
+    def count(self, prefix: Text = "", *, timeout: CallTimeout = USE_DEFAULT) -> int:
+        """Return how many keys begin with `prefix`.
+
+        ```python
+        workers = client.count("workers/")
+        ```
+        """
+        first, end = self.space.prefix(prefix)
+        request = rpc.RangeRequest(key=first, range_end=end, count_only=True)
+        answer = self.call(method.KV_RANGE, request, timeout=timeout)
+        return answer.count
+
+    def put(
+        self,
+        key: Text,
+        value: Text,
+        *,
+        lease: Lease | int = 0,
+        ttl: Ttl | None = None,
+        timeout: CallTimeout = USE_DEFAULT,
+    ) -> int:
+        """Write a key; return the revision of the write.
+
+        ```python
+        revision = client.put("price", "12")
+        ```
+
+        `ttl`: the key gets a lease of its own, and is deleted after so many seconds. That takes a second request.
+        """
+        request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
+        if ttl is None:
+            answer = self.call(method.KV_PUT, request, timeout=timeout)
+        else:
+            with OwnLease(partial(self.call, timeout=timeout), request, ttl):
+                answer = self.call(method.KV_PUT, request, timeout=timeout)
+        return answer.header.revision
+
+    def put_new(
+        self,
+        key: Text,
+        value: Text,
+        *,
+        lease: Lease | int = 0,
+        ttl: Ttl | None = None,
+        timeout: CallTimeout = USE_DEFAULT,
+    ) -> int | None:
+        """Write a key that must not exist yet; return the revision, or None if it exists. `ttl` is as in `put`.
+
+        ```python
+        if client.put_new("users/anna", "Anna") is None:
+            print("the name is taken")
+        ```
+        """
+        request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
+        if ttl is None:
+            return self._put_if("create", 0, request, timeout)
+        with OwnLease(partial(self.call, timeout=timeout), request, ttl) as own_lease:
+            revision = self._put_if("create", 0, request, timeout)
+        if revision is None:
+            own_lease.revoke()
+        return revision
+
+    def replace(self, found: KeyValue, value: Text, *, timeout: CallTimeout = USE_DEFAULT) -> int | None:
+        """Write a key unless it has changed since it was read; return the revision, or None if it has changed.
+
+        ```python
+        found = client.get("price")
+        if found is not None and client.replace(found, "13") is None:
+            print("another client has changed the price")
+        ```
+
+        The key keeps its lease.
+        """
+        if not hasattr(found, "mod_revision"):
+            raise TypeError(f"replace() takes a key that get() has returned, not {type(found).__name__}")
+        request = rpc.PutRequest(key=self.space.key(found.key), value=to_bytes(value), lease=found.lease)
+        # An answer without values may lack the lease: then the cluster must keep the one that it knows.
+        request.ignore_lease = found.mod_revision > 0 and not found.lease
+        return self._put_if("mod", found.mod_revision, request, timeout)
+
+    def update(
+        self,
+        key: Text,
+        change: Callable[[KeyValue | None], Outcome[Text]],
+        *,
+        when: Condition | None = None,
+        timeout: CallTimeout = USE_DEFAULT,
+    ) -> KeyValue:
+        """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
+
+        ```python
+        counter = client.update("counter", lambda old: str(int(old.text) + 1 if old else 1))
+        ```
+
+        If another client writes the key in between, `change` is called again, so it must have no other effects. The key
+        keeps its lease. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
+
+        With `when=lock.is_held` it writes only while the lock is held, and raises LeaseLost otherwise. Any other
+        condition that does not hold raises Conflict.
+        """
+        return update_key(Scope(self), key, change, when, timeout)
+
+    def transact[Value](
+        self,
+        work: Callable[[Stm], Outcome[Value]],
+        *,
+        when: Condition | None = None,
+        timeout: CallTimeout = USE_DEFAULT,
+    ) -> Value:
+        """Run a function that reads and writes any keys as one transaction; return its result.
+
+        ```python
+        def swap(stm: Stm) -> None:
+            a, b = stm.get("a"), stm.get("b")
+            stm.put("a", b.value if b else "")
+            stm.put("b", a.value if a else "")
+
+
+        client.transact(swap)
+        ```
+
+        If another client changes a key that was read, `work` is called again, so it must have no other effects. If it
+        raises, nothing is written. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
+        `when` is as in `update`.
+        """
+        return run_transaction(Scope(self), work, when, timeout)
+
+    def delete(self, key: Text, *, timeout: CallTimeout = USE_DEFAULT) -> bool:
+        """Delete a key; return whether it existed.
+
+        ```python
+        existed = client.delete("price")
+        ```
+        """
+        request = rpc.DeleteRangeRequest(key=self.space.key(key))
+        answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
+        return answer.deleted > 0
+
+    def delete_prefix(self, prefix: Text, *, timeout: CallTimeout = USE_DEFAULT) -> int:
+        """Delete all keys that begin with `prefix`; return how many there were.
+
+        ```python
+        client.delete_prefix("sessions/")
+        ```
+        """
+        first, end = self.space.prefix(prefix)
+        request = rpc.DeleteRangeRequest(key=first, range_end=end)
+        answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
+        return answer.deleted
+
+    def remove(self, key: Text | None = None, *, prefix: Text | None = None, timeout: CallTimeout = USE_DEFAULT) -> int:
+        """Delete a key, or all that begin with `prefix`; return the revision of that, as `put` does.
+
+        ```python
+        revision = client.remove("price")
+        ```
+
+        If there was nothing to delete, it is the present revision.
+        """
+        request = delete(key, prefix=prefix).build(self.space)
+        return (self.call(method.KV_DELETE_RANGE, request, timeout=timeout)).header.revision
+
+    def txn(self) -> Txn:
+        """Begin a transaction.
+
+        ```python
+        result = client.txn().when(missing("b")).then(put("b", "1")).otherwise(get("b")).commit()
+        ```
+        """
+        return Txn(self)
+
+    def _put_if(self, field: str, revision: int, put: rpc.PutRequest, timeout: CallTimeout) -> int | None:
+        request = txn_request([compare(field, put.key, "=", revision)], [put])
+        answer = self.call(method.KV_TXN, request, timeout=timeout)
+        return answer.header.revision if answer.succeeded else None
