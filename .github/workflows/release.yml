@@ -13,10 +13,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - name: The tag is the version of the package
@@ -36,7 +36,7 @@ jobs:
       image: python:3.15-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Fail without namespaces, instead of skipping the test
@@ -47,7 +47,7 @@ jobs:
       - name: Keep the sources and the portable wheel of one job
         if: matrix.runner != 'ubuntu-24.04'
         run: rm dist/*.tar.gz dist/*-none-any.whl
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: wheel-${{ matrix.runner }}
           path: dist
@@ -61,7 +61,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Build it, write a key with it, and save it
@@ -72,7 +72,7 @@ jobs:
           docker exec member etcdctl --dial-timeout=60s --command-timeout=60s put key value || { docker logs member; exit 1; }
           docker save --output "etcdkit-$release-image-$(uname -m).tar" "etcdkit:$release"
           gzip etcdkit-*.tar
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: image-${{ matrix.runner }}
           path: etcdkit-*.tar.gz
@@ -85,7 +85,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." ./*

@@ -24,18 +24,18 @@ jobs:
       image: python:3.15-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # make campaign installs an earlier release from the history.
           fetch-depth: 0
       - if: matrix.target == 'deploy-test'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - if: matrix.target == 'soak' || endsWith(matrix.target, 'campaign') || matrix.target == 'deploy-test'
-        uses: actions/setup-go@v6
+        uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false
