@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ENTRY_NORMAL
 from etcdkit.raft.raft import Raft
+from etcdkit.server.consensus.loop import NEW, RUNNING
 from etcdkit.server.server import Server
 from sim.checks.durable_log import DurableLog
 from sim.faults.cues import Cue
@@ -35,7 +36,7 @@ class ObservedMember:
     @property
     def is_running(self) -> bool:
         """Whether its raft loop still handles messages."""
-        return not (self.server.raft_loop.has_failed or self.server.raft_loop._is_stopped)
+        return self.server.raft_loop.state in (NEW, RUNNING)
 
     @property
     def is_writing(self) -> bool:

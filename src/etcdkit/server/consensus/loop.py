@@ -67,6 +67,27 @@ SMALL_PROPOSALS_EXTRA_SECONDS: Final = 0.015
 # A timer is needed: while the backend is congested, there may be no other event that starts a turn.
 CONGESTION_POLL_SECONDS: Final = 0.005
 
+# The life of the loop.
+NEW: Final = 0  # it takes messages, but runs no turn
+RUNNING: Final = 1
+STOPPED: Final = 2  # the files are about to close
+FAILED: Final = 3
+# Its apply, from the start of one turn to the start of the next.
+APPLYING: Final = 4
+UNFINISHED: Final = 5  # a long entry has taken its slice
+POSTPONED: Final = 6  # there was no time for all entries
+
+NEXT_STATES: Final[frozendict[int, tuple[int, ...]]] = frozendict({
+    NEW: (RUNNING, STOPPED, FAILED),
+    RUNNING: (STOPPED, FAILED),
+    STOPPED: (FAILED,),
+    FAILED: (),
+
+    APPLYING: (UNFINISHED, POSTPONED),
+    UNFINISHED: (APPLYING,),
+    POSTPONED: (APPLYING,),
+})  # fmt: skip
+
 
 class RaftLoop:
     """The raft loop. All its code runs on the event loop's thread, except the jobs given to `disk`."""
@@ -115,14 +136,12 @@ class RaftLoop:
         self._sends_later = False  # Invariant: between turns, a timer is set while the outbox is not empty.
         self._to_apply: deque[Apply] = deque()
         self._unfinished_began = -1.0  # start time of the first entry of _to_apply; negative: not started
-        self._is_slice_taken = False  # nothing more is applied in this turn
+        self._apply_state = APPLYING
         self._apply_seconds = 0.0  # in this turn
-        self._has_postponed = False  # the last turn had no time for all entries
         self._is_scheduled = False
         self._wants_campaign = False
         self._looks_again = False  # a timer is set to check whether the backend is still congested
-        self.has_failed = False
-        self._is_stopped = False
+        self.state = NEW
         self._early_failure: BaseException | None = None  # before `start`
 
     def start(
@@ -136,6 +155,7 @@ class RaftLoop:
         """Begin. The only member of a cluster needs no network. Raise the error if the member has failed already."""
         if self._early_failure is not None:
             raise self._early_failure
+        self.state = _change(self.state, RUNNING)
         self._requests = requests
         self._reads = reads
         self._listener = listener
@@ -145,7 +165,12 @@ class RaftLoop:
 
     def stop(self) -> None:
         """Run no further step, because the files are about to close. Timers and threads may still ask for one."""
-        self._is_stopped = True
+        if self.state in (NEW, RUNNING):
+            self.state = _change(self.state, STOPPED)
+
+    @property
+    def has_failed(self) -> bool:
+        return self.state == FAILED
 
     # -- in
 
@@ -236,8 +261,8 @@ class RaftLoop:
         self.schedule()
 
     def schedule(self) -> None:
-        """Run `_turn` in the next turn, unless that is scheduled already. Before `start`, do nothing."""
-        if not self._is_scheduled and not self.has_failed and self._requests is not None:
+        """Run `_turn` in the next turn, unless that is scheduled already. Do nothing unless the loop runs."""
+        if not self._is_scheduled and self.state == RUNNING:
             self._is_scheduled = True
             self._loop.call_soon(self.guard, self._turn)
 
@@ -253,8 +278,8 @@ class RaftLoop:
 
     def fail(self, error: BaseException) -> None:
         """Stop for ever and call `on_failure` once. The backend stops too: it must not commit half-applied changes."""
-        if not self.has_failed:
-            self.has_failed = True
+        if self.state != FAILED:
+            self.state = _change(self.state, FAILED)
             self._backend.fail(error)
             if self._listener is None:
                 self._early_failure = error
@@ -265,7 +290,7 @@ class RaftLoop:
 
     def guard(self, step: Callable[[], None]) -> None:
         """Run `step`; any exception stops the member."""
-        if self.has_failed or self._is_stopped:
+        if self.state != RUNNING and self.state != NEW:
             return
         try:
             step()
@@ -282,7 +307,7 @@ class RaftLoop:
         assert reads is not None
         if raft.leader_id:
             self._proposals.release_held()
-            if self._has_postponed and raft.is_alone:
+            if self._apply_state == POSTPONED and raft.is_alone:
                 self.schedule()  # new proposals would wait behind those entries anyway, so let them share one sync
             elif not self._writes.is_writing:
                 self._propose_waiting()
@@ -326,7 +351,8 @@ class RaftLoop:
         raft, listener = self._raft, self._listener
         assert listener is not None
         began = self._stopwatch()
-        self._is_slice_taken = self._has_postponed = False
+        if self._apply_state != APPLYING:
+            self._apply_state = _change(self._apply_state, APPLYING)
         self._apply_seconds = 0.0
         self._outbox.begin_turn()
         waited = self._writes.inline_seconds
@@ -459,7 +485,7 @@ class RaftLoop:
         """Apply queued entries, unless the backend is congested; return whether any were applied."""
         count = len(self._to_apply)
         # A snapshot replaces these entries, and raft has its members already: an older change of them must not follow.
-        while self._to_apply and not (self._is_slice_taken or self._raft.has_snapshot_pending):
+        while self._to_apply and self._apply_state == APPLYING and not self._raft.has_snapshot_pending:
             if self._backend.is_congested():
                 if not self._looks_again:
                     self._looks_again = True
@@ -483,14 +509,13 @@ class RaftLoop:
             began, self._unfinished_began = self._unfinished_began, -1.0
         for entry in apply.entries:
             if ended > give_back_at and not _may_apply_late(entry, results, ended - give_back_at):
-                self._has_postponed = True
-                apply = self._put_back(apply, entry)
+                apply = self._put_back(apply, entry, POSTPONED)
                 break
             if entry.type == ENTRY_NORMAL:
                 outcome = apply_entry(entry)
                 if outcome is None:
                     self._unfinished_began = began
-                    apply = self._put_back(apply, entry)
+                    apply = self._put_back(apply, entry, UNFINISHED)
                     break
                 append(outcome)
                 ended = self._stopwatch()
@@ -515,9 +540,9 @@ class RaftLoop:
         for request_id, _ in results:
             inflight.forget(request_id)
 
-    def _put_back(self, apply: Apply, unfinished: Entry) -> Apply:
+    def _put_back(self, apply: Apply, unfinished: Entry, state: int) -> Apply:
         """Queue an unfinished entry and all after it for the next turn; return the entries that are applied."""
-        self._is_slice_taken = True
+        self._apply_state = _change(self._apply_state, state)
         self.schedule()
         if apply.entries[0] is unfinished:
             self._to_apply.appendleft(apply)
@@ -525,6 +550,11 @@ class RaftLoop:
         done, rest = apply.split(unfinished.index)
         self._to_apply.appendleft(rest)
         return done
+
+
+def _change(state: int, new_state: int) -> int:
+    assert new_state in NEXT_STATES[state], f"the raft loop in state {state} cannot become {new_state}"
+    return new_state
 
 
 def _may_apply_late(entry: Entry, results: list[tuple[int, Result | None]], late_seconds: float) -> bool:

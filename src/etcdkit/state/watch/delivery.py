@@ -19,7 +19,7 @@ from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.event import PREV_KV, PreviousValues, Unit, WatchEvent, encode_units, load_previous
 from etcdkit.state.watch.large_revision import LargeRevision
 from etcdkit.state.watch.response import Fanout, Item, encode_header
-from etcdkit.state.watch.watcher import Bucket, Stream, Watcher
+from etcdkit.state.watch.watcher import UP_TO_DATE, Bucket, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatchedRange, WatcherGroup
 
 # An outbox of this size gets no further revisions until it is taken and written.
@@ -129,7 +129,7 @@ class Delivery:
                     self._send(stream, found, units, last)
             return
         for stream, bucket in tuple(buckets.items()):
-            if not stream.is_slow if batch is None else stream in batch:
+            if stream.state == UP_TO_DATE if batch is None else stream in batch:
                 self._send(stream, bucket, units, last)
 
     def begin_large(self, revision: int, first_bytes_max: int, unsent_bytes: int = 0) -> LargeRevision:
@@ -168,7 +168,7 @@ class Delivery:
     def _defer(self, buckets: dict[Stream, Bucket], first_revision: int, batch: Collection[Stream] | None) -> None:
         """Detach the watchers that would get these events now: they are synced on their own."""
         for stream, bucket in tuple(buckets.items()):
-            if not stream.is_slow if batch is None else stream in batch:
+            if stream.state == UP_TO_DATE if batch is None else stream in batch:
                 bucket.had_events = True
                 for watcher in list(bucket.watchers.values()):
                     self._leave_behind(watcher, first_revision)
@@ -177,7 +177,7 @@ class Delivery:
         self._index.detach(watcher)
         watcher.had_events = True
         watcher.left_at = first_revision
-        if not watcher.stream.is_slow:
+        if watcher.stream.state == UP_TO_DATE:
             watcher.stream.blocked_ticks = 0  # it was up to date until now
         self.late.append((watcher, first_revision))
 
@@ -187,7 +187,7 @@ class Delivery:
         size, count, tail = unit.size, unit.event_count, unit.pieces[0]
         filled = self.filled
         for stream, bucket in tuple(buckets.items()):
-            if stream.is_slow:
+            if stream.state != UP_TO_DATE:
                 continue
             watchers = len(bucket.watchers)
             outbox_bytes = stream.outbox_bytes + size * watchers
@@ -261,4 +261,4 @@ class Delivery:
 def _has_receiver(buckets: dict[Stream, Bucket], batch: Collection[Stream] | None) -> bool:
     if batch is not None:
         return any(stream in batch for stream in buckets)
-    return any(not stream.is_slow for stream in buckets)
+    return any(stream.state == UP_TO_DATE for stream in buckets)

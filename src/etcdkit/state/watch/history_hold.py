@@ -16,7 +16,7 @@ from typing import Final
 
 from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.watch.event import ChangeSource
-from etcdkit.state.watch.watcher import UNSYNCED, Stream
+from etcdkit.state.watch.watcher import BLOCKED, UNSYNCED, UP_TO_DATE, Stream
 
 # The time, in all, for which only streams with a full socket are behind. `etcdctl compaction --physical` waits 5 s.
 BLOCKED_SECONDS_MAX: Final = 2.0
@@ -57,7 +57,7 @@ class HistoryHold:
             seconds = 0.0 if self._ticked_at is None else now - self._ticked_at
             self._ticked_at = now
             self._waited_seconds += seconds
-            if all(stream.waits_for_client for stream in behind):
+            if all(stream.state == BLOCKED for stream in behind):
                 self._blocked_seconds += seconds
             for stream in behind:
                 if stream.is_paused and not stream.is_blocked:
@@ -82,7 +82,7 @@ class HistoryHold:
         return [
             stream
             for stream in streams
-            if (stream.is_slow and stream.cursor in held)
+            if (stream.state != UP_TO_DATE and stream.cursor in held)
             or (
                 stream.unsynced_count
                 and any(w is not None and w.state == UNSYNCED and w.cursor in held for w in stream.watchers.values())

@@ -13,7 +13,7 @@ from typing import Final
 from etcdkit.base.rng import Random
 from etcdkit.state.watch.delivery import Delivery
 from etcdkit.state.watch.response import NO_WATCHER_FIELD
-from etcdkit.state.watch.watcher import ATTACHED, Stream, Watcher
+from etcdkit.state.watch.watcher import ATTACHED, UP_TO_DATE, Stream, Watcher
 
 # Upstream's minimum for --experimental-watch-progress-notify-interval.
 PROGRESS_INTERVAL_SECONDS_MIN: Final = 0.1
@@ -92,7 +92,7 @@ class ProgressNotifier:
             bucket = watcher.bucket
             had_events = watcher.had_events or (bucket is not None and bucket.had_events)
             watcher.had_events = False
-            if watcher.state == ATTACHED and not stream.is_slow and not had_events:
+            if watcher.state == ATTACHED and stream.state == UP_TO_DATE and not had_events:
                 self._write(stream, watcher.id_field)
         # In a second loop, because watchers share buckets.
         for watcher in stream.progress_watchers.values():

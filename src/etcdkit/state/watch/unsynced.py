@@ -38,7 +38,19 @@ from etcdkit.state.watch.history_reader import HistoryReader
 from etcdkit.state.watch.large_revision import LargeRevision
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
 from etcdkit.state.watch.unsent import UnsentResponses
-from etcdkit.state.watch.watcher import ATTACHED, GONE, NO_REVISION, SLOW_CLIENT_TICKS, UNSYNCED, Stream, Watcher
+from etcdkit.state.watch.watcher import (
+    ATTACHED,
+    BLOCKED,
+    CLOSED,
+    GONE,
+    NO_REVISION,
+    SLOW,
+    SLOW_CLIENT_TICKS,
+    UNSYNCED,
+    UP_TO_DATE,
+    Stream,
+    Watcher,
+)
 from etcdkit.state.watch.watcher_group import WatcherGroup
 
 # Upstream's number for one round.
@@ -126,25 +138,27 @@ class UnsyncedWatchers:
             self._backlog.start(self._delivery.revision + 1)
 
     def lag(self, stream: Stream, cursor: int, not_recorded: Sequence[Change]) -> None:
-        """Mark a stream as slow: it gets the events from `cursor` on through `step_streams` only."""
-        if not stream.is_slow:
-            stream.is_slow = True
-            stream.cursor = cursor
-            stream.blocked_ticks = 0
-            self._slow_count += 1
-            if not self._backlog.is_recording:
-                self._backlog.start(cursor)
-                self._backlog.append(not_recorded)
+        """An up-to-date stream becomes slow: it gets the events from `cursor` on through `step_streams` only."""
+        stream.become(SLOW)
+        self._add_slow(stream, cursor, not_recorded)
         self._enqueue(stream)
 
+    def _add_slow(self, stream: Stream, cursor: int, not_recorded: Sequence[Change]) -> None:
+        stream.cursor = cursor
+        stream.blocked_ticks = 0
+        self._slow_count += 1
+        if not self._backlog.is_recording:
+            self._backlog.start(cursor)
+            self._backlog.append(not_recorded)
+
     def block(self, stream: Stream) -> None:
-        stream.is_blocked = True
-        stream.blocked_at_tick = self._ticks
-        stream.encoding_ticks = 0
-        self.lag(stream, self._delivery.revision + 1, ())
+        if stream.state == UP_TO_DATE:
+            self._add_slow(stream, self._delivery.revision + 1, ())
+        stream.become(BLOCKED)
+        stream.blocked_at_tick, stream.encoding_ticks = self._ticks, 0
 
     def unblock(self, stream: Stream) -> None:
-        stream.is_blocked = stream.is_encoding = False
+        stream.become(SLOW)
         stream.read_ticks = self._ticks - stream.blocked_at_tick
         stream.has_slow_client = stream.read_ticks - stream.encoding_ticks >= SLOW_CLIENT_TICKS
         stream.blocked_ticks += stream.read_ticks
@@ -156,11 +170,10 @@ class UnsyncedWatchers:
         self._enqueue(stream)
         self._requeue_waiting(stream)
 
-    def forget(self, stream: Stream) -> None:
-        """The stream was closed."""
-        stream.is_blocked = False
-        if stream.is_slow:
-            self._make_level(stream)
+    def close(self, stream: Stream) -> None:
+        if stream.state != UP_TO_DATE:
+            self._remove_slow()
+        stream.become(CLOSED)
 
     def start_over(self, streams: Sequence[Stream]) -> None:
         """The store was replaced: forget all positions. Only streams with a blocked transport stay slow."""
@@ -175,21 +188,27 @@ class UnsyncedWatchers:
         for stream in streams:
             stream.waiting = []
             stream.lost_below = NO_REVISION
-            stream.is_slow = stream.is_queued = False
-            if stream.is_blocked:
-                self.block(stream)
+            stream.is_queued = False
+            if stream.state == SLOW:
+                stream.become(UP_TO_DATE)
+            elif stream.is_blocked:
+                self._add_slow(stream, self._delivery.revision + 1, ())
+                stream.blocked_at_tick, stream.encoding_ticks = self._ticks, 0
 
     def _enqueue(self, stream: Stream) -> None:
-        if stream.is_slow and not stream.is_blocked and not stream.is_queued:
+        if stream.state == SLOW and not stream.is_queued:
             stream.is_queued = True
             self._streams.append(stream)
 
-    def _make_level(self, stream: Stream) -> None:
-        stream.is_slow = False
+    def _make_up_to_date(self, stream: Stream) -> None:
+        stream.become(UP_TO_DATE)
+        self._remove_slow()
+        self._requeue_waiting(stream)
+
+    def _remove_slow(self) -> None:
         self._slow_count -= 1
         if not self._slow_count:
             self._backlog.stop()
-        self._requeue_waiting(stream)
 
     def _requeue_waiting(self, stream: Stream) -> None:
         waiting, stream.waiting = stream.waiting, []
@@ -207,7 +226,7 @@ class UnsyncedWatchers:
     def add_large(self, streams: Iterable[Stream]) -> None:
         """The newest revision is large: streams that are up to date become slow, until a job has sent it to them."""
         revision = self._delivery.revision
-        batch = dict.fromkeys([stream for stream in streams if not stream.is_slow])
+        batch = dict.fromkeys([stream for stream in streams if stream.state == UP_TO_DATE])
         if batch:
             # An interrupted job keeps its unfinished response, which may have taken the free memory.
             self._jobs.appendleft(self._streams_job(batch, revision, interrupts=bool(self._jobs)))
@@ -243,7 +262,7 @@ class UnsyncedWatchers:
         """Ask for room only now, when the responses of the earlier jobs are counted."""
         for stream in batch:
             stream.is_queued = False
-        admitted = self._admit_streams({stream: None for stream in batch if not stream.is_closed}, OUTBOX_BYTES_MAX)
+        admitted = self._admit_streams({stream: None for stream in batch if stream.state != CLOSED}, OUTBOX_BYTES_MAX)
         for stream in admitted:
             stream.is_queued = True
         if admitted:
@@ -308,13 +327,13 @@ class UnsyncedWatchers:
         for _ in range(min(len(self._streams), SYNC_WATCHERS_MAX)):
             stream = self._streams.popleft()
             stream.is_queued = False
-            if stream.is_closed or not stream.is_slow or stream.is_blocked:
+            if stream.state != SLOW:
                 continue
             if stream.cursor > self._delivery.revision:
-                self._make_level(stream)
+                self._make_up_to_date(stream)
             elif stream.cursor < stream.lost_below and not self._backlog.holds(stream.cursor):
                 self._cancel_attached(stream)
-                self._make_level(stream)
+                self._make_up_to_date(stream)
             elif stream.outbox_bytes >= OUTBOX_BYTES_HIGH or (batch and stream.cursor != cursor):
                 self._enqueue(stream)
             else:
@@ -327,7 +346,7 @@ class UnsyncedWatchers:
         if not self._backlog.holds(cursor) and cursor < self._source.oldest_watchable:
             for stream in batch:
                 self._cancel_attached(stream)
-                self._make_level(stream)
+                self._make_up_to_date(stream)
             return
         if self._source.is_large_revision(cursor):
             for stream in batch:
@@ -342,7 +361,7 @@ class UnsyncedWatchers:
         for stream in batch:
             stream.cursor = changes[count].revision if count < len(changes) else last + 1
             if stream.cursor > self._delivery.revision:
-                self._make_level(stream)
+                self._make_up_to_date(stream)
             else:
                 self._enqueue(stream)
 
@@ -481,7 +500,7 @@ class UnsyncedWatchers:
     def _finish(self, watcher: Watcher) -> None:
         """The watcher has all events: from now on it gets new ones together with its stream."""
         stream = watcher.stream
-        if stream.is_slow:
+        if stream.state != UP_TO_DATE:
             # The stream's cursor is behind the watcher's: if attached now, the watcher would get events twice.
             stream.waiting.append(watcher)
             return

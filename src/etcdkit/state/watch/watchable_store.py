@@ -41,7 +41,7 @@ from etcdkit.state.watch.progress import ProgressNotifier
 from etcdkit.state.watch.range_tree import OPEN_END
 from etcdkit.state.watch.response import CANCELED, CREATED, NO_WATCHER_FIELD, Item, encode_id_field, encode_reason
 from etcdkit.state.watch.unsynced import HasRoom, UnsyncedWatchers, part_bytes
-from etcdkit.state.watch.watcher import ATTACHED, FUTURE, GONE, UNSYNCED, Stream, Watcher
+from etcdkit.state.watch.watcher import ATTACHED, BLOCKED, ENCODING, FUTURE, GONE, UNSYNCED, UP_TO_DATE, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
 
 # etcd's error texts, which clients see.
@@ -137,7 +137,7 @@ class WatchableStore:
         """Watchers that have not received all events (etcd_debugging_mvcc_slow_watcher_total)."""
         count = 0
         for stream in self._streams.values():
-            count += len(stream.watchers) if stream.is_slow else stream.unsynced_count
+            count += len(stream.watchers) if stream.state != UP_TO_DATE else stream.unsynced_count
         return count
 
     # -- streams
@@ -151,7 +151,6 @@ class WatchableStore:
     def close_stream(self, stream_id: int) -> None:
         """Forget the stream and all its watchers."""
         stream = self._streams.pop(stream_id)
-        stream.is_closed = True
         for watcher in stream.watchers.values():
             if watcher is not None:
                 self._remove(watcher)
@@ -162,7 +161,7 @@ class WatchableStore:
         stream.waiting = []
         self._socket_checks.pop(stream, None)
         self._delivery.drop(stream)
-        self._catch_up.forget(stream)
+        self._catch_up.close(stream)
 
     def block(self, stream_id: int, is_socket_full: Callable[[], bool] | None = None) -> None:
         """The transport is full: make no more events for this stream.
@@ -197,8 +196,7 @@ class WatchableStore:
 
     def is_synced(self, stream_id: int) -> bool:
         """Whether all watchers of the stream are synced: it needs only new events."""
-        stream = self._streams[stream_id]
-        return not (stream.is_slow or stream.unsynced_count)
+        return self._streams[stream_id].is_synced
 
     def list_ranges(self, stream_id: int) -> list[tuple[bytes, bytes]]:
         """Return key and range end of each watcher of the stream, as in its request."""
@@ -286,7 +284,7 @@ class WatchableStore:
     def _notify_small(self, changes: Sequence[Change]) -> None:
         if changes and self._advance(changes[-1].revision):
             self._catch_up.record(changes)
-            self._tell_level_streams(changes)
+            self._deliver_new(changes)
             self._progress.answer()
 
     def _advance(self, last: int) -> bool:
@@ -320,7 +318,7 @@ class WatchableStore:
                 if watcher is None:
                     continue
                 if watcher.state == ATTACHED:
-                    stood.append((watcher, stream.cursor if stream.is_slow else told + 1))
+                    stood.append((watcher, stream.cursor if stream.state != UP_TO_DATE else told + 1))
                     self._index.detach(watcher)
                 else:
                     stood.append((watcher, watcher.cursor))
@@ -343,8 +341,8 @@ class WatchableStore:
         self._progress.tick(now)
         self._catch_up.tick()
         for blocked, is_socket_full in self._socket_checks.items():
-            blocked.is_encoding = not is_socket_full()
-            blocked.encoding_ticks += int(blocked.is_encoding)
+            blocked.become(BLOCKED if is_socket_full() else ENCODING)
+            blocked.encoding_ticks += int(blocked.state == ENCODING)
         self._hold.tick(now, self._streams.values(), is_quota_near)
         if self._has_widest_gone:
             # Here and not in `close_stream`: one connection may close ten thousand streams at once.
@@ -369,7 +367,7 @@ class WatchableStore:
             self._delivery.revision = self._source.current_revision
             self._catch_up.skip()
 
-    def _tell_level_streams(self, changes: Sequence[Change]) -> None:
+    def _deliver_new(self, changes: Sequence[Change]) -> None:
         """Deliver in parts, so that no outbox grows far beyond its limit; a stream with a full outbox becomes slow."""
         if len(changes) == 1:
             self._delivery.deliver(changes, None)
@@ -385,7 +383,7 @@ class WatchableStore:
             if stop == len(changes):
                 return
             for stream in self._delivery.filled:
-                if stream.outbox_bytes >= OUTBOX_BYTES_HIGH and not stream.is_slow:
+                if stream.outbox_bytes >= OUTBOX_BYTES_HIGH and stream.state == UP_TO_DATE:
                     self._catch_up.lag(stream, changes[stop].revision, changes[stop:])
             start = stop
 
@@ -412,7 +410,7 @@ class WatchableStore:
 
     def _place(self, watcher: Watcher, cursor: int) -> None:
         """Attach a watcher that needs all events from `cursor` on, or let it wait."""
-        if cursor == self.revision + 1 and not watcher.stream.is_slow:
+        if cursor == self.revision + 1 and watcher.stream.state == UP_TO_DATE:
             self._index.attach(watcher)
         else:
             self._place_detached(watcher, cursor)
@@ -426,7 +424,7 @@ class WatchableStore:
     def _start_future(self, first: int, last: int) -> None:
         """Revisions first..last exist now: start the watchers that waited for one of them."""
         for watcher in self._future.take_started(last):
-            if watcher.cursor == first and not watcher.stream.is_slow:
+            if watcher.cursor == first and watcher.stream.state == UP_TO_DATE:
                 self._index.attach(watcher)
             else:
                 self._catch_up.add(watcher, watcher.cursor)
@@ -462,7 +460,6 @@ class WatchableStore:
         for stream in self._streams.values():
             watchers = [watcher for watcher in stream.watchers.values() if watcher is not None]
             count += len(watchers)
-            assert not stream.is_blocked or stream.is_slow
             assert bool(stream.outbox) == (stream in self._delivery.filled)
             assert stream.unsynced_count == sum(watcher.state in (FUTURE, UNSYNCED) for watcher in watchers)
             self._progress.check_invariants(stream)
@@ -472,7 +469,7 @@ class WatchableStore:
                 assert (watcher.state == FUTURE) == self._future.holds(watcher)
         assert all(stream.is_blocked for stream in self._socket_checks)
         assert count == self._watcher_count
-        assert self._catch_up.slow_count == sum(stream.is_slow for stream in self._streams.values())
+        assert self._catch_up.slow_count == sum(stream.state != UP_TO_DATE for stream in self._streams.values())
 
 
 def _bits(request: rpc_pb2.WatchCreateRequest) -> int:

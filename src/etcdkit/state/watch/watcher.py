@@ -7,8 +7,8 @@ A watcher is in one of these states:
     ATTACHED   in a bucket of its watcher group: gets new events whenever its stream does
     GONE       canceled by the client or by compaction; a queue that still holds it skips it
 
-A stream is either up to date or slow. If it is slow, all its attached watchers have received everything before the
-stream's `cursor`, and nothing after it. So a slow client costs one number, not one per watcher.
+A stream that is not up to date is slow, also while it is blocked. All its attached watchers have received everything
+before its `cursor`, and nothing after it. So a slow client costs one number, not one per watcher.
 
 Upstream: mvcc.watcher, mvcc.watchStream; its "victims" are our slow streams.
 """
@@ -21,6 +21,21 @@ FUTURE: Final = 0
 UNSYNCED: Final = 1
 ATTACHED: Final = 2
 GONE: Final = 3
+
+# The states of a stream.
+UP_TO_DATE: Final = 4
+SLOW: Final = 5  # gets its events in steps
+BLOCKED: Final = 6  # the transport is full: it gets no events
+ENCODING: Final = 7  # the same, but at the last tick the member's own work was the cause, not the client
+CLOSED: Final = 8
+
+NEXT_STATES: Final[frozendict[int, tuple[int, ...]]] = frozendict({
+    UP_TO_DATE: (SLOW, BLOCKED, CLOSED),
+    SLOW: (UP_TO_DATE, BLOCKED, CLOSED),
+    BLOCKED: (SLOW, BLOCKED, ENCODING, CLOSED),
+    ENCODING: (SLOW, BLOCKED, ENCODING, CLOSED),
+    CLOSED: (),
+})  # fmt: skip
 
 NO_REVISION: Final = -1
 # A client that takes about three seconds for one outbox is slow. A busy one can take more than one.
@@ -69,20 +84,18 @@ class Stream:
 
     __slots__ = (
         "stream_id",
+        "state",
         "watchers",
         "next_watch_id",
         "outbox",
         "outbox_bytes",
         "is_paused",
-        "is_blocked",
         "blocked_at_tick",
         "blocked_ticks",
         "read_ticks",
-        "is_encoding",
         "encoding_ticks",
         "has_slow_client",
         "lost_below",
-        "is_slow",
         "is_queued",
         "cursor",
         "waiting",
@@ -90,27 +103,24 @@ class Stream:
         "is_progress_wanted",
         "progress_watchers",
         "progress_at",
-        "is_closed",
     )
 
     def __init__(self, stream_id: int) -> None:
         self.stream_id = stream_id
+        self.state = UP_TO_DATE
         # None: canceled by compaction; the id stays taken until the client cancels it, as in etcd.
         self.watchers: dict[int, Watcher | None] = {}
         self.next_watch_id = 0
         self.outbox: list[Item] = []
         self.outbox_bytes = 0
         self.is_paused = False  # its older events wait for memory; new ones do not
-        self.is_blocked = False  # the transport is full: make no more events for it
         self.blocked_at_tick = 0
         self.blocked_ticks = 0  # in all, since it was last up to date
         self.read_ticks = 0  # how long it was blocked the last time
-        self.is_encoding = False  # at the last tick, it was blocked by the member's own work, not by its client
-        self.encoding_ticks = 0  # such ticks since `blocked_at_tick`
+        self.encoding_ticks = 0  # in ENCODING, since `blocked_at_tick`
         self.has_slow_client = False  # by `read_ticks`, without the member's own work
         self.lost_below = NO_REVISION  # it has lost its hold on the compacted revisions below this one
-        self.is_slow = False  # Invariant: is_blocked implies is_slow.
-        self.is_queued = False  # in the queue of slow streams
+        self.is_queued = False  # in the queue of slow streams, or in a job; a blocked one leaves when it is reached
         self.cursor = 0  # Meaningful while the stream is slow.
         # Watchers that wait until the stream is unblocked, resumed, or no longer slow.
         self.waiting: list[Watcher] = []
@@ -118,15 +128,18 @@ class Stream:
         self.is_progress_wanted = False  # a progress request waits until all are synced
         self.progress_watchers: dict[int, Watcher] = {}
         self.progress_at: float | None = None  # when the next progress notification is due; None: not yet set
-        self.is_closed = False
+
+    def become(self, state: int) -> None:
+        assert state in NEXT_STATES[self.state], f"a stream in state {self.state} cannot become {state}"
+        self.state = state
 
     @property
-    def waits_for_client(self) -> bool:
-        return self.is_blocked and not self.is_encoding
+    def is_blocked(self) -> bool:
+        return self.state == BLOCKED or self.state == ENCODING
 
     @property
     def is_synced(self) -> bool:
-        return not self.is_slow and self.unsynced_count == 0
+        return self.state == UP_TO_DATE and self.unsynced_count == 0
 
 
 class Bucket:

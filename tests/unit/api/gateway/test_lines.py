@@ -16,6 +16,7 @@ from etcdkit.api.gateway.origin import HttpOrigin
 from etcdkit.api.gateway.paths import find_rpc
 from etcdkit.pb.rpc_pb2 import PutRequest, WatchResponse
 from etcdkit.state.mvcc.answer import run_steps
+from etcdkit.state.watch.watcher import BLOCKED, ENCODING
 from etcdkit.transport.http1.server import HttpServer
 from tests.support.event_loop import run, until
 from tests.support.server.running_server import running_server
@@ -169,9 +170,9 @@ def test_a_watch_waits_for_its_client_only_while_its_socket_is_full(tmp_path, mo
 
             has_time.clear()
             await put()
-            await until(lambda: stream.is_blocked and not stream.waits_for_client)
+            await until(lambda: stream.state == ENCODING)
             has_time.set()
-            await until(lambda: stream.waits_for_client)
+            await until(lambda: stream.state == BLOCKED)
             client.transport.abort()
 
     run(scenario())

@@ -79,7 +79,7 @@ def test_the_time_of_a_request_is_known_as_an_interval(tmp_path: Path, monkeypat
 def test_a_read_without_a_confirmed_round_times_out(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_clients(tmp_path) as clients:
-            clients.member.raft_loop.has_failed = True  # no turn follows: nothing will be confirmed
+            clients.member.raft_loop.stop()  # no turn follows: nothing will be confirmed
             call_id = clients.range(RangeRequest(key=b"a"))
             assert clients.member.reads.close_read_round() is not None
             now = clients.member.loop.time()
