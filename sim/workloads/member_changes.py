@@ -3,6 +3,7 @@
 import random
 from typing import Final
 
+from etcdkit.server.requests.recheck import always_permitted
 from sim.world.cluster import SimulatedCluster
 from sim.world.process import SimulatedProcess
 
@@ -46,10 +47,10 @@ def _request_nonsense(cluster: SimulatedCluster, rng: random.Random, through: Si
     """Request a change that must be refused, whatever happens meanwhile."""
     changes = through.server.cluster.reconfiguration
     requests = {
-        "remove nobody": lambda: changes.remove_member(UNKNOWN_ID),
+        "remove nobody": lambda: changes.remove_member(UNKNOWN_ID, recheck=always_permitted),
         "move nobody": lambda: changes.update_member(UNKNOWN_ID, ("http://nobody:2380",)),
-        "promote nobody": lambda: changes.promote_member(UNKNOWN_ID),
-        "promote a voter": lambda: changes.promote_member(voter),
+        "promote nobody": lambda: changes.promote_member(UNKNOWN_ID, recheck=always_permitted),
+        "promote a voter": lambda: changes.promote_member(voter, recheck=always_permitted),
     }
     what = rng.choice(list(requests))
     cluster.ask_member(through, what, requests[what], lambda members: False)

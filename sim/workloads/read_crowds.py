@@ -15,6 +15,7 @@ from typing import Final
 
 from etcdkit.base.errors import Canceled, EtcdError
 from etcdkit.base.host.memory_plan import MemoryPlan
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.apply.applier import Result
 from etcdkit.storage.schema.buckets import KEY
 from etcdkit.transport.flow.budget import MINIMUM_BYTES, Accounts, Budget
@@ -70,7 +71,9 @@ class ReadCrowds:
             leaves_at = self._loop.time() + (rng.random() * 0.1 if rng.random() < LEAVING_SHARE else float("inf"))
             is_wanted = partial(self._is_before, leaves_at)
             on_result = partial(self._check_result, place, is_wanted)
-            self._callers[place] = self._member.server._responses.own_call_id(on_result, is_wanted)
+            self._callers[place] = self._member.server._responses.own_call_id(
+                on_result, is_wanted, recheck=always_permitted
+            )
             submit(self._callers[place])
 
     def _has_new_large_value(self) -> bool:

@@ -12,6 +12,7 @@ from typing import Final
 
 from etcdkit.base.behavior import AUTO, BEHAVIORS, Behavior
 from etcdkit.server.datadir.logged_versions import find_versions
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
 from sim.world.cluster import SimulatedCluster
 from sim.world.process import SimulatedProcess
@@ -70,7 +71,9 @@ class VersionOperator:
             if not leader.server.membership.downgrade_target and not self._has_target_data(leader):
                 through = self._rng.choice(list(self._cluster.running()))
                 downgrades, name = through.server.cluster.downgrades, self._target.name
-                self._cluster.ask_member(through, f"downgrade to {name}", lambda: downgrades.enable(name))
+                self._cluster.ask_member(
+                    through, f"downgrade to {name}", lambda: downgrades.enable(name, recheck=always_permitted)
+                )
         elif members and not any(each.is_stopping for each in members):
             self._restart_next(members)
 

@@ -16,6 +16,7 @@ from etcdkit.raft.constants import LEADER
 from etcdkit.server.bootstrap.new_cluster import NewCluster
 from etcdkit.server.leases.batch_format import LEASES_BATCH_PATH
 from etcdkit.server.leases.revocation_delay import SETTLED_TERM_PATH
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.members import Member
 from sim.checks.agreement import SharedHistory
@@ -288,7 +289,7 @@ class SimulatedCluster:
         return self.ask_member(
             through,
             f"promote {learner}",
-            lambda: changes.promote_member(learner),
+            lambda: changes.promote_member(learner, recheck=always_permitted),
             lambda members: learner in self.disks and learner in [m.id for m in members if not m.is_learner],
         )
 
@@ -326,7 +327,9 @@ class SimulatedCluster:
         self.ask_member(
             through,
             f"remove {member}",
-            lambda: judge_removal(through.server.observed, changes.remove_member(member), member),
+            lambda: judge_removal(
+                through.server.observed, changes.remove_member(member, recheck=always_permitted), member
+            ),
             lambda members: member not in [known.id for known in members],
         )
 

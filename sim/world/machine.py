@@ -30,6 +30,7 @@ from etcdkit.embed.start.waiting_app import build_waiting_app
 from etcdkit.server.bootstrap.join_cluster import RemoteCluster
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.requests.listener import ApiListener
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members import Member
 from etcdkit.transport.http1.fetch import BODY_BYTES_MAX, HttpAnswer
@@ -206,8 +207,8 @@ class JoinedProcess(SimulatedProcess):
             return newcomer.id, members
         if "remove" in request:
             self._check_removal(request["by"], request["remove"])
-            return 0, await changes.remove_member(request["remove"])
+            return 0, await changes.remove_member(request["remove"], recheck=always_permitted)
         if "promote" in request:
-            return 0, await changes.promote_member(request["promote"])
+            return 0, await changes.promote_member(request["promote"], recheck=always_permitted)
         await server.service.wait_linearizable()
         return server.cluster_id, server.membership.get_members()

@@ -234,6 +234,7 @@ class SimulatedProcess:
             tick=lambda now: self.watches.on_tick(now, self.server.quota.is_mostly_used()),
             find_accounts=self.crowds.find_accounts,
             on_failure=lambda: None,
+            recheck=lambda call_id: None,
         )
         self.loop.enter(lambda: self.loop.create_task(self._run(listener)))
 

@@ -4,6 +4,7 @@ import pytest
 
 from etcdkit.raft.constants import MSG_APP_RESP
 from etcdkit.server.leases.checkpoints import Checkpoints
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.lease.lessor import CHECKPOINT_INTERVAL_SECONDS
 from sim.settings import MemberFlags
 from sim.workloads.requests import OK, AlarmCall, LeaseGrant, LeaseRevoke, Renew
@@ -140,7 +141,9 @@ def test_a_downgrade_brings_back_no_checkpoint():
         run.ask(leader, LeaseGrant(1, int(CHECKPOINT_INTERVAL_SECONDS) + 30))
         run.sleep(CHECKPOINT_INTERVAL_SECONDS - 1)
         wait_checkpointed(run, leader, 1)
-        run.cluster.ask_member(leader, "downgrade", lambda: leader.server.cluster.downgrades.enable("3.5"))
+        run.cluster.ask_member(
+            leader, "downgrade", lambda: leader.server.cluster.downgrades.enable("3.5", recheck=always_permitted)
+        )
         run.wait(lambda: all(each.server.membership.storage_version == "3.5.0" for each in run.cluster.running()))
         run.ask(leader, Renew(1))
 

@@ -129,7 +129,9 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     service, raft, tasks, state = server.service, server.raft, server.tasks, server.state
     renewer, reconfiguration = server.leases.renewer, server.cluster.reconfiguration
     header, has_leader = _make_header(server), lambda: raft.leader_id != 0
-    dispatcher = Dispatcher(service, header, tasks, _make_slow_calls(server, config))
+    authenticator = Authenticator(server.auth, server.log, _common_name if config.client_cert_auth else no_common_name)
+    user_check = _make_user_check(server, authenticator)
+    dispatcher = Dispatcher(service, header, tasks, _make_slow_calls(server, config), recheck=user_check.recheck)
     kv = _make_kv(server, config, dispatcher, header)
     permissions = state.applier.permissions
     lease = LeaseApi(dispatcher, header, state.lessor, server.environment.random, renewer, permissions)
@@ -140,8 +142,6 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     auth = AuthApi(
         service, dispatcher, header, permissions.auth, server.passwords, server.log, server.peers.may_run_upstream
     )
-    common_name = _common_name if config.client_cert_auth else no_common_name
-    authenticator = Authenticator(permissions.auth, server.log, common_name)
     permission = StreamPermission(authenticator, permissions)
     traffic = TrafficInterceptor(build_traffic(server, config), permissions.auth, authenticator)
     dispatcher.on_large_answer = traffic.count_large_answer
@@ -176,7 +176,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         keep_alive=keep_alive,
         election=election,
         health=health,
-        interceptors=_add_interceptors(server, methods, authenticator, traffic, dispatcher),
+        interceptors=_add_interceptors(server, methods, user_check, traffic),
         local=local,
         gateway=_make_gateway(methods, traffic),
         traffic=traffic.traffic,
@@ -200,22 +200,24 @@ def _make_gateway(methods: Methods, traffic: TrafficInterceptor) -> LocalMethods
     return gateway
 
 
-def _add_interceptors(
-    server: Server, methods: Methods, authenticator: Authenticator, traffic: TrafficInterceptor, dispatcher: Dispatcher
-) -> Interceptors:
-    """Install the interceptors that are needed now, and again when the member's status changes."""
-    auth, behavior = server.auth, server.settings.behavior
-    if behavior.checks_client_api_version:
-        check_client_versions(methods.values())
-    user_check = AuthInterceptor(
-        auth,
+def _make_user_check(server: Server, authenticator: Authenticator) -> AuthInterceptor:
+    return AuthInterceptor(
+        server.auth,
         authenticator,
         progress=server.raft,
         reader=server.service,
         tasks=server.tasks,
-        translates_errors=behavior.translates_maintenance_errors,
+        translates_errors=server.settings.behavior.translates_maintenance_errors,
     )
-    dispatcher.recheck = user_check.recheck
+
+
+def _add_interceptors(
+    server: Server, methods: Methods, user_check: AuthInterceptor, traffic: TrafficInterceptor
+) -> Interceptors:
+    """Install the interceptors that are needed now, and again when the member's status changes."""
+    behavior = server.settings.behavior
+    if behavior.checks_client_api_version:
+        check_client_versions(methods.values())
     interceptors = Interceptors(methods, server.raft, user_check, server.replay, behavior.not_capable_code, traffic)
     interceptors.refresh()
     return interceptors

@@ -18,6 +18,7 @@ from etcdkit.api.v2.members import MembersHandler
 from etcdkit.api.v2.stats import StatsHandler
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.v2_guard import is_v2_closed, is_v2_served
+from etcdkit.server.requests.recheck import never_permitted
 from etcdkit.server.server import Server
 
 
@@ -33,7 +34,7 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince, traf
     if not is_v2_served(config):
         return V2Api()
     v2store = server.state.v2store
-    auth = AuthStoreV2(server.v2_keys, v2store, server.passwords, server.log)
+    auth = AuthStoreV2(server.v2_keys, v2store, server.passwords, server.log, never_permitted)
     is_closed = partial(is_v2_closed, server, config)
     access = V2Access(auth, server.log, are_names_users=config.client_cert_auth, is_closed=is_closed)
     server.budget.is_v2_closed = is_closed

@@ -57,7 +57,7 @@ from etcdkit.server.pauses import Pauses
 from etcdkit.server.periodic import PeriodicTasks
 from etcdkit.server.replay import LogReplay
 from etcdkit.server.requests.apply_times import ApplyTimes
-from etcdkit.server.requests.listener import ApiListener
+from etcdkit.server.requests.listener import NO_API, ApiListener
 from etcdkit.server.requests.password_hashing import PasswordHasher
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.requests.reads import Reads
@@ -126,7 +126,7 @@ class Server:
         self.pauses = Pauses(self.metrics.pause_duration_seconds, self.log, environment.loop.time, self._core_wait)
         self.budget = Budget(settings.memory_plan, environment.loop.call_soon)
         self.passwords = PasswordHasher(settings.bcrypt_cost, self.log, self.budget.reserve)
-        self._listener = ApiListener()
+        self._listener = NO_API
         self._conf_state = recovered.snapshot.conf_state
         self._leaderless_since: float | None = None
         self.leader_changes_seen = 0

@@ -96,7 +96,7 @@ class MemberOnDisk(Server):
 
     async def start_without_timers(self, listener: ApiListener | None = None) -> None:
         self._periodic.stop()
-        await self.start(listener or ApiListener())
+        await self.start(listener or ApiListener(recheck=lambda call_id: None))
         await until(lambda: self.environment.snapshot_disk.is_idle)  # the first removal of old files is over
 
     async def elect(self) -> None:

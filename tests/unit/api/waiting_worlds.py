@@ -12,6 +12,7 @@ from google.protobuf.message_factory import GetMessageClass
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.rpc_table import RPC_BY_NAME
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.transport.grpc.channel import Channel
@@ -181,7 +182,7 @@ class V2World(World):
         self.headers = JSON | basic("ops", "old")
 
     async def write(self, *request):
-        call_id, result = self.server._responses.own_future()
+        call_id, result = self.server._responses.own_future(recheck=always_permitted)
         self.server.service._submit_v2_now(call_id, RequestV2(*request))
         await result
 

@@ -14,6 +14,7 @@ from etcdkit.embed.ops import ServerOps
 from etcdkit.embed.peer_api import build_peer_api
 from etcdkit.pb.rpc_pb2 import LeaseGrantRequest, PutRequest
 from etcdkit.server.requests.listener import ApiListener
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.members.change import add_change
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store import V2Store
@@ -44,7 +45,7 @@ async def write_log(directory):
         await member.put(30)
     async with open_member(directory) as member:
         await member.elect()
-        await member.v2_keys.call(RequestV2("PUT", "/1/late", "x"))
+        await member.v2_keys.call(RequestV2("PUT", "/1/late", "x"), recheck=always_permitted)
         await member.publish(("http://127.0.0.1:1",))
         await member.service.call(kinds.PUT, PutRequest(key=b"last"))
         return member.raft.applied_index, member.raft.term
@@ -68,7 +69,9 @@ async def replaying(directory):
 
         member.raft_loop._applier = HeldApplier()
         member.api = build_grpc_api(member, member.settings, member.loop)
-        await member.start_without_timers(ApiListener(on_status_change=member.api.interceptors.refresh))
+        await member.start_without_timers(
+            ApiListener(on_status_change=member.api.interceptors.refresh, recheck=lambda call_id: None)
+        )
         await until(lambda: member.raft.applied_index == HELD_AT)
         member.raft.campaign()
         await until(lambda: member.raft.leader_id)

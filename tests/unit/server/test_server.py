@@ -12,6 +12,7 @@ from etcdkit.base.invariant import InvariantError, MemberRemoved
 from etcdkit.pb.rpc_pb2 import PutRequest, WatchRequest, WatchResponse
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest as Create
 from etcdkit.server.requests.listener import ApiListener
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.server import LEADERLESS_ELECTIONS_MAX
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.request import proposal as kinds
@@ -184,7 +185,7 @@ def test_the_transport_follows_changes_of_the_membership(tmp_path: Path) -> None
                 await reconfiguration.update_member(learner.id, [PEER_URL])
             await reconfiguration.update_member(learner.id, ["http://127.0.0.1:2"])
             assert server.peers._known == {learner.id: ("http://127.0.0.1:2",)}
-            await reconfiguration.remove_member(learner.id)
+            await reconfiguration.remove_member(learner.id, recheck=always_permitted)
 
             assert network.peer_ids() == []
             assert not server.fatal.done()
@@ -213,7 +214,7 @@ def test_a_commit_of_the_backend_before_the_start_does_no_harm(tmp_path: Path) -
         await asyncio.sleep(0)
         await asyncio.sleep(0)
         assert not server.raft_loop.has_failed
-        await server.start(ApiListener())
+        await server.start(ApiListener(recheck=lambda call_id: None))
         server.be_elected_soon()
         await until(lambda: server.raft.is_leader)
         await server.service.call(kinds.PUT, PutRequest(key=b"a"))

@@ -9,6 +9,7 @@ from etcdkit.base.errors import PeerURLExist
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.rpc_pb2 import PutRequest, WatchCreateRequest, WatchResponse
 from etcdkit.server.requests.listener import ApiListener
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.server import LEADERLESS_ELECTIONS_MAX
 from etcdkit.state.request import proposal as kinds
 from tests.support.event_loop import run, until
@@ -19,7 +20,9 @@ def test_watchers_get_changes_in_order(tmp_path: Path) -> None:
     writes: list[int] = []
 
     async def scenario() -> None:
-        async with open_member(tmp_path, listener=ApiListener(write_events=lambda: writes.append(1))) as member:
+        async with open_member(
+            tmp_path, listener=ApiListener(write_events=lambda: writes.append(1), recheck=lambda call_id: None)
+        ) as member:
             await member.elect()
             await member.service.call(kinds.PUT, PutRequest(key=b"before"))
             assert writes == [], "there is no watcher"
@@ -47,7 +50,9 @@ def test_streams_end_after_three_elections_without_a_leader(tmp_path: Path, next
     ended: list[int] = []
 
     async def scenario() -> None:
-        async with open_member(tmp_path, listener=ApiListener(on_leaderless=lambda: ended.append(1))) as member:
+        async with open_member(
+            tmp_path, listener=ApiListener(on_leaderless=lambda: ended.append(1), recheck=lambda call_id: None)
+        ) as member:
             await member.elect()
             limit = LEADERLESS_ELECTIONS_MAX * member.settings.election_timeout_seconds
             member._end_leaderless(member.loop.time() + 1000)
@@ -72,7 +77,7 @@ def test_timers_elect_a_leader_and_call_the_listener(tmp_path: Path) -> None:
 
     async def scenario() -> None:
         async with open_member(tmp_path, is_started=False, heartbeat_interval_ms=5, election_timeout_ms=50) as member:
-            await member.start(ApiListener(tick=ticks.append))
+            await member.start(ApiListener(tick=ticks.append, recheck=lambda call_id: None))
             await until(lambda: member.raft.is_leader and len(ticks) >= 2)
 
     run(scenario())
@@ -84,7 +89,7 @@ def test_an_exception_in_a_periodic_task_stops_the_member(tmp_path: Path) -> Non
 
     async def scenario() -> None:
         async with open_member(tmp_path, is_started=False) as member:
-            await member.start(ApiListener(tick=fail))
+            await member.start(ApiListener(tick=fail, recheck=lambda call_id: None))
             error = await asyncio.shield(member.fatal)
             member.on_failure(RuntimeError("later"))
 
@@ -161,7 +166,9 @@ def test_the_listener_learns_of_each_change_of_the_members(tmp_path: Path) -> No
     changes: list[int] = []
 
     async def scenario() -> None:
-        async with open_member(tmp_path, listener=ApiListener(on_status_change=lambda: changes.append(1))) as member:
+        async with open_member(
+            tmp_path, listener=ApiListener(on_status_change=lambda: changes.append(1), recheck=lambda call_id: None)
+        ) as member:
             await member.elect()
             changes.clear()
             reconfiguration = member.cluster.reconfiguration
@@ -169,7 +176,7 @@ def test_the_listener_learns_of_each_change_of_the_members(tmp_path: Path) -> No
             with pytest.raises(PeerURLExist):
                 await reconfiguration.update_member(newcomer.id, [PEER_URL])
             await reconfiguration.update_member(newcomer.id, ["http://127.0.0.1:2"])
-            await reconfiguration.remove_member(newcomer.id)
+            await reconfiguration.remove_member(newcomer.id, recheck=always_permitted)
 
             assert len(changes) == 4, "a refused change is an entry of the log, too"
             assert [kind for kind, _, _ in member.network.told] == ["add", "update", "remove"]

@@ -31,7 +31,7 @@ from etcdkit.api.v2.auth_records import (
 from etcdkit.api.v2.exchange import Refusal
 from etcdkit.base.log import log_info
 from etcdkit.server.requests.password_hashing import PasswordHasher
-from etcdkit.server.requests.recheck import Recheck, always_permitted
+from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.requests.v2_keys import V2Keys
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.v2store import V2Error, V2Event, V2Store
@@ -46,19 +46,20 @@ ROLES: Final = f"{AUTH_NAMESPACE}/roles/"
 class AuthStoreV2:
     """The users and roles of one member. Methods that change them raise Refusal, EtcdError and V2Error."""
 
-    def __init__(self, keys: V2Keys, v2store: V2Store, passwords: PasswordHasher, log: logging.Logger) -> None:
+    def __init__(
+        self, keys: V2Keys, v2store: V2Store, passwords: PasswordHasher, log: logging.Logger, recheck: Recheck
+    ) -> None:
         self._keys = keys
         self._v2store = v2store
         self._passwords = passwords
         self._log = log
         self._created: set[str] = set()  # the paths that `_ensure_directories` has seen; shared with all views
-        self._recheck: Recheck = always_permitted
+        self._recheck = recheck
 
     def guarded_by(self, recheck: Recheck) -> AuthStoreV2:
         """Return a view for one request. A change takes several proposals, and each one needs the permission."""
-        view = AuthStoreV2(self._keys, self._v2store, self._passwords, self._log)
+        view = AuthStoreV2(self._keys, self._v2store, self._passwords, self._log, recheck)
         view._created = self._created
-        view._recheck = recheck
         return view
 
     @property

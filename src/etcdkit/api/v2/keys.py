@@ -184,7 +184,7 @@ class KeysHandler:
         if request.method in ("GET", "HEAD"):
             return self.show(self._keys.get(request.path, recursive=request.is_recursive), list_bytes=list_bytes)
         proposed = Proposed(self, hides_nodes, list_bytes)
-        self._keys.propose(request, proposed.finish, proposed.is_wanted, recheck)
+        self._keys.propose(request, proposed.finish, proposed.is_wanted, recheck=recheck)
         return proposed
 
     def _wait(self, request: RequestV2, recheck: Recheck) -> Waiting:

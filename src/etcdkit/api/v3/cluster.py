@@ -71,7 +71,7 @@ class ClusterApi:
 
     async def _promote(self, call: Call, member_id: int) -> bytes:
         members = await self._reconfiguration.promote_member(
-            member_id, token_of(call), self._dispatcher.recheck_of(call)
+            member_id, token_of(call), recheck=self._dispatcher.recheck_of(call)
         )
         return self._answer(rpc_pb2.MemberPromoteResponse(members=map(_encode, members)))
 

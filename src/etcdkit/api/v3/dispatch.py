@@ -35,7 +35,13 @@ class Dispatcher:
     """Turns unary calls into requests to the service, and its answers into responses."""
 
     def __init__(
-        self, service: Service, header: HeaderEncoder, tasks: TaskOwner, slow_calls: SlowCalls | None = None
+        self,
+        service: Service,
+        header: HeaderEncoder,
+        tasks: TaskOwner,
+        slow_calls: SlowCalls | None = None,
+        *,
+        recheck: Callable[[Call], None],
     ) -> None:
         """Without `slow_calls` the duration of calls is not measured."""
         self._service = service
@@ -50,7 +56,7 @@ class Dispatcher:
         # Gets each call with its request before the proposal, if tracing is on.
         self.on_proposal: Callable[[Call, object], None] | None = None
         # Raises EtcdError if a call has lost its permission while it waited.
-        self.recheck: Callable[[Call], None] = lambda call: None
+        self.recheck = recheck
 
     def propose(self, call: Call, kind: int, request: Any, body: bytes) -> None:
         """Propose `request` and answer `call` with the result."""

@@ -103,9 +103,9 @@ class MaintenanceApi:
         if request.action == rpc_pb2.DowngradeRequest.VALIDATE:
             version = await self._downgrades.validate(request.version, recheck)
         elif request.action == rpc_pb2.DowngradeRequest.ENABLE:
-            version = await self._downgrades.enable(request.version, auth_info, recheck)
+            version = await self._downgrades.enable(request.version, auth_info, recheck=recheck)
         elif request.action == rpc_pb2.DowngradeRequest.CANCEL:
-            version = await self._downgrades.cancel(auth_info, recheck)
+            version = await self._downgrades.cancel(auth_info, recheck=recheck)
         else:
             raise EtcdError(UNKNOWN_ACTION_TEXT, UNKNOWN)
         return self._header.encode(0) + rpc_pb2.DowngradeResponse(version=version).SerializeToString()

@@ -18,6 +18,7 @@ from etcdkit.embed.start.host import Repaired
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.repairs import Repair, RepairStep, record_start
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.server import Server
 from etcdkit.server.store_trust import StoreTrust
 from etcdkit.server.upkeep.corruption_check import DataInconsistent
@@ -118,7 +119,7 @@ class SelfRepair:
             await asyncio.sleep(server.settings.tick_seconds)
         try:
             if 0 < server.settings.quota_bytes < 2 * server.backend.size_bytes():
-                await server.upkeep.maintenance.defragment()
+                await server.upkeep.maintenance.defragment(recheck=always_permitted)
         except EtcdError as error:
             log_warn(server.log, "self-repair: cannot defragment the rebuilt store", error=str(error))
         with suppress(StorageError):

@@ -28,7 +28,7 @@ from etcdkit.base.errors import (
 )
 from etcdkit.base.log import log_warn
 from etcdkit.pb import membership_pb2
-from etcdkit.server.requests.recheck import Recheck, always_permitted
+from etcdkit.server.requests.recheck import Recheck
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.members.versions import MinorVersion, parse_version
 from etcdkit.state.request import proposal as kinds
@@ -56,11 +56,11 @@ class Downgrades:
         self._membership = membership
         self._log = log
 
-    async def validate(self, version: str, recheck: Recheck = always_permitted) -> str:
+    async def validate(self, version: str, recheck: Recheck) -> str:
         await self._check(version, recheck)
         return self._shown_version()
 
-    async def enable(self, version: str, auth_info: AuthInfo | None = None, recheck: Recheck = always_permitted) -> str:
+    async def enable(self, version: str, auth_info: AuthInfo | None = None, *, recheck: Recheck) -> str:
         try:
             target = await self._check(version, recheck)
             await self._set(membership_pb2.DowngradeInfoSetRequest(enabled=True, ver=target.full.encode()), auth_info)
@@ -69,7 +69,7 @@ class Downgrades:
             raise
         return self._shown_version()
 
-    async def cancel(self, auth_info: AuthInfo | None = None, recheck: Recheck = always_permitted) -> str:
+    async def cancel(self, auth_info: AuthInfo | None = None, *, recheck: Recheck) -> str:
         await self._proposer.wait_linearizable()
         recheck()
         if self._membership.downgrade_target:

@@ -15,6 +15,7 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.server.consensus.raft_status import RaftStatus
 from etcdkit.server.membership.cluster_version import AskVersions
 from etcdkit.server.membership.downgrade import Downgrades
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.members.versions import parse_version
 
@@ -54,7 +55,7 @@ class DowngradeMonitor:
             return
         log_info(self._log, "the cluster has been downgraded", cluster_version=target)
         try:
-            await self._downgrades.cancel()
+            await self._downgrades.cancel(recheck=always_permitted)
         except EtcdError as error:
             log_warn(self._log, "failed to cancel downgrade", error=error.text)
 

@@ -45,7 +45,7 @@ from etcdkit.server.membership.quorum_checks import (
     is_connected_for_removing,
     voters_of,
 )
-from etcdkit.server.requests.recheck import Recheck, always_permitted
+from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.requests.timeout_reasons import NeverProposed
 from etcdkit.state.members import ClusterMembership, Member, MembershipChange
 from etcdkit.state.members.change import add_change, promote_change, remove_change, update_change
@@ -122,7 +122,7 @@ class Reconfiguration:
             self._check_adding(newcomer)
         return newcomer, await self._change(add_change(newcomer))
 
-    async def remove_member(self, member_id: int, recheck: Recheck = always_permitted) -> Members:
+    async def remove_member(self, member_id: int, recheck: Recheck) -> Members:
         self._check_removal(member_id)
         await self._prepare_removal(member_id)
         recheck()
@@ -132,9 +132,7 @@ class Reconfiguration:
     async def update_member(self, member_id: int, peer_urls: Sequence[str]) -> Members:
         return await self._change(update_change(member_id, tuple(peer_urls)))
 
-    async def promote_member(
-        self, member_id: int, token: bytes | None = None, recheck: Recheck = always_permitted
-    ) -> Members:
+    async def promote_member(self, member_id: int, token: bytes | None = None, *, recheck: Recheck) -> Members:
         """Promote a learner to a voter. Only the leader knows whether it is ready: other members ask the leader."""
         try:
             members = await self.promote_as_leader(member_id, recheck)
@@ -156,7 +154,7 @@ class Reconfiguration:
             recheck()
             return await self._change(promote_change(member_id))
 
-    async def promote_as_leader(self, member_id: int, recheck: Recheck = always_permitted) -> Members:
+    async def promote_as_leader(self, member_id: int, recheck: Recheck) -> Members:
         """Promote a learner to a voter. On other members, raise NotLeader: a request is not forwarded twice.
 
         `recheck` runs last, so that PromoterUnknown tells a follower that the learner is ready.

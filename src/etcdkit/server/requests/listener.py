@@ -5,7 +5,9 @@ each turn    cork > deliver answers > write watch events > flush
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from typing import Final
 
+from etcdkit.server.requests.recheck import never_permitted
 from etcdkit.state.apply.applier import Result
 from etcdkit.transport.flow.budget import Accounts
 
@@ -20,7 +22,7 @@ async def _end_no_calls() -> None:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
 class ApiListener:
-    """All functions have a default that does nothing. An exception in one of them stops the member."""
+    """All functions but `recheck` have a default that does nothing. An exception in one of them stops the member."""
 
     # (call id, answer) of requests that were submitted with that call id.
     deliver: Callable[[Sequence[tuple[int, Result]]], None] = lambda answers: None
@@ -29,7 +31,7 @@ class ApiListener:
     # Whether a request need not be started. The clean-up after a cancelled Lock call must run, but is not wanted.
     is_cancelled: Callable[[int], bool] = lambda call_id: False
     # Raises EtcdError if a call that has waited has lost its permission. That refuses only the call.
-    recheck: Callable[[int], None] = lambda call_id: None
+    recheck: Callable[[int], None]
     # The accounts of the call's connection in the memory budget, if it has one.
     find_accounts: Callable[[int], Accounts | None] = lambda call_id: None
     cork: Callable[[], None] = _nothing  # more will be written in this turn
@@ -41,3 +43,7 @@ class ApiListener:
     on_failure: Callable[[], None] = _nothing  # the member has failed: answer nothing more
     # The member stops, and proposes nothing more: answer the calls that still wait.
     end_calls: Callable[[], Awaitable[None]] = _end_no_calls
+
+
+# Until the server starts.
+NO_API: Final = ApiListener(recheck=lambda call_id: never_permitted())

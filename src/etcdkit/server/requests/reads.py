@@ -21,6 +21,7 @@ from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.metrics.histogram import observe_child
 from etcdkit.server.metrics.source import APPLY_BUCKETS, Histograms
 from etcdkit.server.requests.read_index import QUORUM_ONLY, Read, ReadQueue
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.requests.request_times import RANGE, READONLY_TXN
 from etcdkit.server.requests.response_limit import ResponseLimit
 from etcdkit.server.requests.responses import Responses
@@ -111,13 +112,13 @@ class Reads:
 
     async def wait_linearizable(self) -> Answer:
         """Wait until everything committed before this call is applied here. Raise EtcdError."""
-        call_id, future = self._responses.own_future()
+        call_id, future = self._responses.own_future(recheck=always_permitted)
         self._submit(Read(call_id, READ_INDEX, None, None), False)
         return await future
 
     async def wait_quorum(self) -> None:
         """Wait until a quorum confirms the leader. That needs no disk. Raise EtcdError."""
-        call_id, future = self._responses.own_future()
+        call_id, future = self._responses.own_future(recheck=always_permitted)
         self._submit(Read(call_id, QUORUM_ONLY, None, None), False)
         await future
 

@@ -3,12 +3,13 @@
 The API gives a request its `Recheck`. Code that lets the request wait calls it afterwards, in the same turn in which it
 acts. A change that the raft loop has may be applied at any time, so it is never refused; it is only not retried.
 
-Ranges need none: `reads` checks their auth revision when it reads the keys.
+It is always a required argument, so that no caller can forget it. Ranges need none: `reads` checks their auth
+revision when it reads the keys.
 """
 
 from collections.abc import Callable
 
-from etcdkit.base.errors import EtcdError, unexpected
+from etcdkit.base.errors import EtcdError, PermissionDenied, unexpected
 from etcdkit.base.loop.isolation import report_failure
 from etcdkit.base.loop.tracebacks import without_frames
 
@@ -18,6 +19,11 @@ Recheck = Callable[[], None]
 
 def always_permitted() -> None:
     """The recheck of the member's own requests."""
+
+
+def never_permitted() -> None:
+    """The recheck where no request is expected."""
+    raise PermissionDenied
 
 
 def find_refusal(recheck: Recheck) -> EtcdError | None:

@@ -11,8 +11,8 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.server.requests.listener import ApiListener
-from etcdkit.server.requests.recheck import Recheck, always_permitted, find_refusal
+from etcdkit.server.requests.listener import NO_API, ApiListener
+from etcdkit.server.requests.recheck import Recheck, find_refusal
 from etcdkit.server.requests.request_times import RequestTimes
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
@@ -42,7 +42,7 @@ class Responses:
         self._own_rechecks: dict[int, Recheck] = {}  # Invariant: the same.
         self._next_own_call_id = -1
         self.is_stopped = False  # new requests are refused
-        self.connect(ApiListener())
+        self.connect(NO_API)
 
     def connect(self, listener: ApiListener) -> None:
         """Set the API that gets the results."""
@@ -68,10 +68,7 @@ class Responses:
         return self._find_accounts(call_id) or self.budget.common
 
     def own_call_id(
-        self,
-        on_result: Callable[[Result], None],
-        is_wanted: IsWanted = always_wanted,
-        recheck: Recheck = always_permitted,
+        self, on_result: Callable[[Result], None], is_wanted: IsWanted = always_wanted, *, recheck: Recheck
     ) -> int:
         call_id = self._next_own_call_id
         self._next_own_call_id -= 1
@@ -81,10 +78,11 @@ class Responses:
         return call_id
 
     def own_future(
-        self, is_wanted: IsWanted = always_wanted, recheck: Recheck = always_permitted
+        self, is_wanted: IsWanted = always_wanted, *, recheck: Recheck
     ) -> tuple[int, asyncio.Future[Answer]]:
         future: asyncio.Future[Answer] = self._loop.create_future()
-        return self.own_call_id(partial(settle, future), lambda: not future.done() and is_wanted(), recheck), future
+        call_id = self.own_call_id(partial(settle, future), lambda: not future.done() and is_wanted(), recheck=recheck)
+        return call_id, future
 
     def deliver(self, results: list[tuple[int, Result]]) -> None:
         if self.times is not None:

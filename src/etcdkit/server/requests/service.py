@@ -29,7 +29,7 @@ from etcdkit.server.leases.revocation_delay import RevocationDelay
 from etcdkit.server.requests.apply_times import OPERATIONS
 from etcdkit.server.requests.quota import Quota, cost_of
 from etcdkit.server.requests.reads import Reads
-from etcdkit.server.requests.recheck import Recheck
+from etcdkit.server.requests.recheck import Recheck, always_permitted
 from etcdkit.server.requests.responses import NO_CALL, IsWanted, Responses, always_wanted
 from etcdkit.server.requests.timeout_reasons import NeverProposed, TimeoutReasons
 from etcdkit.server.requests.write_admission import UNAPPLIED_ENTRIES_MAX, WriteAdmission
@@ -167,7 +167,7 @@ class Service:
 
     def propose_v2_put(self, path: str, value: str, *, may_retry: bool = False) -> asyncio.Future[Answer]:
         """Propose member attributes or the cluster version as a 3.5 member does: as a v2 request."""
-        call_id, future = self._responses.own_future()
+        call_id, future = self._responses.own_future(recheck=always_permitted)
         request_id = self._ids.next_id()
         self._waiting[request_id] = call_id
         entry = _make_v2_entry(request_id, RequestV2("PUT", path, value))
@@ -181,7 +181,7 @@ class Service:
 
         An exception in `on_result` stops the member.
         """
-        self.submit_v2(self._responses.own_call_id(on_result, is_wanted, recheck), request)
+        self.submit_v2(self._responses.own_call_id(on_result, is_wanted, recheck=recheck), request)
 
     def submit_v2(self, call_id: int, request: RequestV2) -> None:
         """As `submit`, for a request of a v2 client."""
@@ -221,7 +221,7 @@ class Service:
             alarm=alarm,  # type: ignore[arg-type]
         )
         # Never retried: by then an operator may have freed space and disarmed the alarm.
-        call_id, future = self._responses.own_future(is_wanted=lambda: False)
+        call_id, future = self._responses.own_future(is_wanted=lambda: False, recheck=always_permitted)
 
         def over(_: asyncio.Future[Answer]) -> None:
             self._rising.discard(alarm)
@@ -237,7 +237,7 @@ class Service:
         self, kind: int, request: Any, auth_info: AuthInfo | None = None, is_wanted: IsWanted = always_wanted
     ) -> Answer:
         """Propose `request` and wait for its answer. Raise EtcdError."""
-        call_id, future = self._responses.own_future(is_wanted)
+        call_id, future = self._responses.own_future(is_wanted, recheck=always_permitted)
         self.submit(call_id, kind, request, request.SerializeToString(), auth_info)
         return await future
 
@@ -249,13 +249,13 @@ class Service:
         self, kind: int, request: Any, auth_info: AuthInfo | None, is_wanted: IsWanted, recheck: Recheck
     ) -> Answer:
         """As `call`, but wait for admission. Go's client ends its watches if a login gets `too many requests`."""
-        call_id, future = self._responses.own_future(is_wanted, recheck)
+        call_id, future = self._responses.own_future(is_wanted, recheck=recheck)
         self._submit_in_turn(call_id, kind, request, request.SerializeToString(), auth_info)
         return await future
 
     async def call_as_leader(self, kind: int, request: Any) -> Answer:
         """As `call`, for a request that only the leader may propose. It is dropped if the term changes first."""
-        call_id, future = self._responses.own_future()
+        call_id, future = self._responses.own_future(recheck=always_permitted)
         try:
             self._propose(call_id, kind, request, request.SerializeToString(), self._own_auth_info(), as_leader=True)
         except EtcdError as error:

@@ -26,7 +26,7 @@ from etcdkit.base.loop.isolation import report_failure
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.newer_members import ASK_POLL_SECONDS, ASK_SECONDS_MAX, NewerMembers, V2Unsupported
 from etcdkit.server.membership.v2_agreement import V2Agreement
-from etcdkit.server.requests.recheck import Recheck, always_permitted, find_refusal
+from etcdkit.server.requests.recheck import Recheck, find_refusal
 from etcdkit.server.requests.responses import IsWanted, always_wanted, settle
 from etcdkit.server.requests.service import Service
 from etcdkit.state.apply.applier import Result
@@ -113,7 +113,8 @@ class V2Keys:
         request: RequestV2,
         respond: Callable[[Result], None],
         is_wanted: IsWanted = always_wanted,
-        recheck: Recheck = always_permitted,
+        *,
+        recheck: Recheck,
     ) -> None:
         """Propose a request. `respond` gets a V2Answer, or an EtcdError, in a later turn.
 
@@ -159,10 +160,10 @@ class V2Keys:
         else:
             self._service.propose_v2(request, on_result, is_wanted, recheck)
 
-    async def call(self, request: RequestV2, recheck: Recheck = always_permitted) -> Answer:
+    async def call(self, request: RequestV2, recheck: Recheck) -> Answer:
         """Propose a request and return its V2Answer. Raise EtcdError."""
         future: asyncio.Future[Answer] = self._loop.create_future()
-        self.propose(request, partial(settle, future), lambda: not future.done(), recheck)
+        self.propose(request, partial(settle, future), lambda: not future.done(), recheck=recheck)
         return await future
 
     def _respond_later(self, respond: Callable[[Result], None], result: Result) -> None:

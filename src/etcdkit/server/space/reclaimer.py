@@ -18,6 +18,7 @@ from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.requests.quota import Quota
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.requests.service import Service
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.server.upkeep.maintenance import Maintenance
@@ -124,7 +125,7 @@ class Reclaimer:
             if is_running:
                 return
             try:
-                await self._maintenance.defragment()
+                await self._maintenance.defragment(recheck=always_permitted)
             except EtcdError as error:
                 self._may_defragment_at = self._clock() + DEFRAGMENTATION_PAUSE_SECONDS
                 log_warn(self._log, "cannot reclaim space; trying again soon", error=error.text)

@@ -18,7 +18,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.requests.quota import Quota
-from etcdkit.server.requests.recheck import Recheck, always_permitted
+from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.client_snapshot import ClientSnapshot
 from etcdkit.server.upkeep.schedule import TaskSchedule
@@ -151,7 +151,7 @@ class Maintenance:
                 self.hash_seconds_total += self._stopwatch() - began
             yield
 
-    async def defragment(self, recheck: Recheck = always_permitted) -> None:
+    async def defragment(self, recheck: Recheck) -> None:
         """Give free space back to the file system. Other requests are served meanwhile."""
         compacted = self._store.compact_revision
         async with self._run(Task.DEFRAGMENTATION, "defragmentation"):

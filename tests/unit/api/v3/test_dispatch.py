@@ -88,7 +88,9 @@ def test_what_took_long_is_told_before_it_is_answered(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_api(tmp_path, elect=False) as api:
             slow = Told(api)
-            dispatcher = Dispatcher(api.server.service, api.header, api.server.tasks, slow)
+            dispatcher = Dispatcher(
+                api.server.service, api.header, api.server.tasks, slow, recheck=api.dispatcher.recheck
+            )
             first = dispatcher.take_call_id(UnaryCall(b""))
             await asyncio.sleep(0)  # another mark is due
             slow.now = 0.9

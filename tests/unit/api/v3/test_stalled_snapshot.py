@@ -8,6 +8,7 @@ import pytest
 from etcdkit.api.v3 import maintenance
 from etcdkit.base.errors import ABORTED
 from etcdkit.pb.rpc_pb2 import SnapshotResponse
+from etcdkit.server.requests.recheck import always_permitted
 from tests.support.event_loop import run, until
 from tests.support.small_disk import MIB, small_disk
 from tests.unit.api.v3.fake_call import FakeCall
@@ -82,7 +83,7 @@ async def filled_api(disk, free_mib):
     async with open_api(disk.path / "data") as api:
         for number in range(STORE_MIB):
             await put(api, b"%d" % number, bytes(MIB))
-        await api.server.upkeep.maintenance.defragment()
+        await api.server.upkeep.maintenance.defragment(recheck=always_permitted)
         await until(lambda: has_freed_old_store(api.server.backend))
         disk.leave_free(free_mib * MIB)
         yield api

@@ -15,6 +15,7 @@ from etcdkit.embed.etcd import Etcd
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.server.membership import log_messages
 from etcdkit.server.requests import slow_reads
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.auth.jwt_tokens import JwtTokens
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request import redacted_text
@@ -179,7 +180,7 @@ def test_a_client_that_waits_for_a_v2_key(tmp_path):
         async with surviving(tmp_path) as (etcd, _, reports):
             keys = etcd.server.v2_keys
             keys.watch("/1/a", is_recursive=False, is_stream=False, since_index=0).wake = broken
-            await keys.call(RequestV2("PUT", "/1/a", "x"))
+            await keys.call(RequestV2("PUT", "/1/a", "x"), recheck=always_permitted)
             assert reports == ["a response of the v2 API failed"]
 
     run(scenario())

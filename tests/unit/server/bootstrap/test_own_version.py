@@ -12,6 +12,7 @@ from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.server.repair.rescue import rescue
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.state.v2store.user_content import has_user_content
@@ -37,7 +38,7 @@ def start(folder, action=None, **settings):
 
 
 def v2(method, path):
-    return lambda server: server.v2_keys.call(RequestV2(method=method, path=path, value="v"))
+    return lambda server: server.v2_keys.call(RequestV2(method=method, path=path, value="v"), recheck=always_permitted)
 
 
 async def put(server):
@@ -50,7 +51,7 @@ async def has_v2_content(server):
 
 def lower_to(version):
     async def action(server):
-        await server.cluster.downgrades.enable(version)
+        await server.cluster.downgrades.enable(version, recheck=always_permitted)
         await server.cluster.versions.look()
         assert server.membership.version == f"{version}.0"
 
@@ -233,7 +234,7 @@ def test_without_a_snap_file_the_members_come_from_the_store(tmp_path):
     async def change_members(server):
         changes = server.cluster.reconfiguration
         gone, _ = await changes.add_member(["http://127.0.0.1:1"], is_learner=True)
-        await changes.remove_member(gone.id)
+        await changes.remove_member(gone.id, recheck=always_permitted)
         await changes.add_member(["http://127.0.0.1:2"], is_learner=True)
         return gone.id, server.membership.get_members(), server.raft.conf_state
 

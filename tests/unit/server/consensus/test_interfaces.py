@@ -18,7 +18,7 @@ def test_a_pause_has_the_name_of_the_slow_part(tmp_path: Path, slow: str) -> Non
         seconds += name == slow
 
     async def scenario() -> None:
-        listener = ApiListener(flush=lambda: work("answers and events"))
+        listener = ApiListener(flush=lambda: work("answers and events"), recheck=lambda call_id: None)
         async with open_member(tmp_path, stopwatch=lambda: seconds, listener=listener) as member:
             await member.elect()
             member.wal.on_step = lambda step: work("sync of the log")

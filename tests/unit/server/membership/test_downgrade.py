@@ -13,6 +13,7 @@ from etcdkit.base.errors import (
     WrongDowngradeVersionFormat,
 )
 from etcdkit.server.membership.downgrade import Downgrades, parse_target
+from etcdkit.server.requests.recheck import always_permitted
 from tests.support.event_loop import run
 from tests.unit.log_lines import Lines, logger_with
 from tests.unit.server.membership.applied_log import Log
@@ -53,22 +54,22 @@ def test_from_allowing_to_ending(tmp_path: Path) -> None:
             log, lines = Log(cluster), Lines()
             downgrades = Downgrades(log, cluster.membership, logger_with(lines))
             with pytest.raises(ClusterVersionUnavailable):
-                await downgrades.validate("3.4")
+                await downgrades.validate("3.4", recheck=always_permitted)
             cluster.membership.set_version("3.5.0", mirror=True)
             for wrong in ("3.5", "3.3", "3.6", "4.4"):
                 with pytest.raises(InvalidDowngradeTargetVersion):
-                    await downgrades.enable(wrong)
-            assert await downgrades.validate("3.4.9") == "3.5.0"
+                    await downgrades.enable(wrong, recheck=always_permitted)
+            assert await downgrades.validate("3.4.9", recheck=always_permitted) == "3.5.0"
             with pytest.raises(NoInflightDowngrade):
-                await downgrades.cancel()
+                await downgrades.cancel(recheck=always_permitted)
             assert log.proposed == []
 
-            assert await downgrades.enable("3.4.9") == "3.5.0"
+            assert await downgrades.enable("3.4.9", recheck=always_permitted) == "3.5.0"
             assert cluster.membership.downgrade_target == "3.4.0"
             for verb in (downgrades.validate, downgrades.enable):
                 with pytest.raises(DowngradeInProcess):
-                    await verb("3.4")
-            assert await downgrades.cancel() == "3.5.0"
+                    await verb("3.4", recheck=always_permitted)
+            assert await downgrades.cancel(recheck=always_permitted) == "3.5.0"
             assert cluster.membership.downgrade_target == ""
             assert log.proposed == [(True, b"3.4.0"), (False, b"")]
             assert [line["msg"] for line in lines.lines].count("reject downgrade request") == 5
@@ -84,11 +85,11 @@ def test_what_others_decided_a_moment_ago_counts(tmp_path: Path) -> None:
             downgrades = Downgrades(log, cluster.membership, logger_with(Lines()))
             log.decided_elsewhere = "3.4.0"
             with pytest.raises(DowngradeInProcess):
-                await downgrades.validate("3.4")
+                await downgrades.validate("3.4", recheck=always_permitted)
             cluster.membership.set_downgrade("", mirror=True)
-            assert await downgrades.cancel() == "3.5.0"
+            assert await downgrades.cancel(recheck=always_permitted) == "3.5.0"
             log.failure = Timeout()
             with pytest.raises(Timeout):
-                await downgrades.cancel()
+                await downgrades.cancel(recheck=always_permitted)
 
     run(scenario())

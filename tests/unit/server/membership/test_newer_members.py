@@ -8,6 +8,7 @@ import pytest
 from etcdkit.pb.membership_pb2 import ClusterMemberAttrSetRequest, DowngradeInfoSetRequest
 from etcdkit.server.membership.newer_members import V2Unsupported
 from etcdkit.server.membership.publisher import MembershipPublisher, attributes_path
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.members import Member
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
@@ -31,7 +32,7 @@ async def beside_another(directory):
 def put(member, path="/1/a", expire_ns=0):
     request = RequestV2("PUT", path, "v")
     request.expire_ns = expire_ns
-    return asyncio.ensure_future(member.v2_keys.call(request))
+    return asyncio.ensure_future(member.v2_keys.call(request, recheck=always_permitted))
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,7 @@ from etcdkit.base.errors import (
 from etcdkit.base.ids import compute_member_id
 from etcdkit.pb import raft_pb2
 from etcdkit.server.membership import reconfiguration as module
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.requests.timeout_reasons import NeverProposed
 from etcdkit.state.members import Member
 from tests.support.event_loop import run, until
@@ -43,11 +44,11 @@ def add_learner(cluster: ClusterDouble) -> Awaitable[object]:
 
 
 def remove(member_id: int) -> Request:
-    return lambda cluster: cluster.reconfiguration.remove_member(member_id)
+    return lambda cluster: cluster.reconfiguration.remove_member(member_id, recheck=always_permitted)
 
 
 def promote(member_id: int) -> Request:
-    return lambda cluster: cluster.reconfiguration.promote_member(member_id)
+    return lambda cluster: cluster.reconfiguration.promote_member(member_id, recheck=always_permitted)
 
 
 def refused(
@@ -103,7 +104,7 @@ def test_urls_are_updated_and_members_removed(tmp_path: Path) -> None:
             members = await cluster.reconfiguration.update_member(2, NEW_URLS)
             assert members[1].peer_urls == NEW_URLS and members[1].is_learner
 
-            assert await cluster.reconfiguration.remove_member(2) == (voter(1),)
+            assert await cluster.reconfiguration.remove_member(2, recheck=always_permitted) == (voter(1),)
 
     run(scenario())
 
@@ -136,7 +137,7 @@ def test_a_change_that_never_comes_back_times_out_and_is_forgotten(tmp_path: Pat
         async with open_cluster(tmp_path, [voter(1), learner(2)], timeout_seconds=0.01) as cluster:
             cluster.applies_at_once = False
             with pytest.raises(Timeout):
-                await cluster.reconfiguration.remove_member(2)
+                await cluster.reconfiguration.remove_member(2, recheck=always_permitted)
             cluster.apply(cluster.proposed[0])  # too late for its proposer, but not for the cluster
 
             assert cluster.membership.find_member(2) is None and not cluster.reconfiguration._waiting
@@ -161,13 +162,13 @@ def test_a_stop_is_told_to_everybody_who_waits_or_comes_later(tmp_path: Path) ->
     async def scenario() -> None:
         async with open_cluster(tmp_path, [voter(1), learner(2)]) as cluster:
             cluster.applies_at_once = False
-            waiting = asyncio.ensure_future(cluster.reconfiguration.remove_member(2))
+            waiting = asyncio.ensure_future(cluster.reconfiguration.remove_member(2, recheck=always_permitted))
             await until(lambda: bool(cluster.proposed))
             cluster.reconfiguration.stop()
             with pytest.raises(Stopped):
                 await waiting
             with pytest.raises(Stopped):
-                await cluster.reconfiguration.remove_member(2)
+                await cluster.reconfiguration.remove_member(2, recheck=always_permitted)
 
             assert len(cluster.proposed) == 1
 
@@ -180,10 +181,10 @@ def test_there_is_an_end_to_how_many_may_wait(tmp_path: Path, monkeypatch: pytes
     async def scenario() -> None:
         async with open_cluster(tmp_path, [voter(1), learner(2)]) as cluster:
             cluster.applies_at_once = False
-            waiting = asyncio.ensure_future(cluster.reconfiguration.remove_member(2))
+            waiting = asyncio.ensure_future(cluster.reconfiguration.remove_member(2, recheck=always_permitted))
             await until(lambda: bool(cluster.proposed))
             with pytest.raises(EtcdError, match="too many requests"):
-                await cluster.reconfiguration.remove_member(2)
+                await cluster.reconfiguration.remove_member(2, recheck=always_permitted)
             cluster.apply(cluster.proposed[0])
             await waiting
 
@@ -320,7 +321,7 @@ def test_a_learner_is_ready_with_nine_tenths_of_the_log(
 ) -> None:
     def request(cluster: ClusterDouble) -> Awaitable[object]:
         cluster.progress = {1: 100, 2: match}
-        return cluster.reconfiguration.promote_member(2)
+        return cluster.reconfiguration.promote_member(2, recheck=always_permitted)
 
     assert refused(tmp_path, [voter(1), learner(2)], request)[0] is refusal
 
@@ -329,12 +330,12 @@ def test_a_promoted_learner_is_a_voter(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_cluster(tmp_path, [voter(1), learner(2)]) as cluster:
             cluster.progress[2] = 100
-            members = await cluster.reconfiguration.promote_member(2)
+            members = await cluster.reconfiguration.promote_member(2, recheck=always_permitted)
             assert [member.is_learner for member in members] == [False, False]
             with pytest.raises(MemberNotLearner):
-                await cluster.reconfiguration.promote_member(2)
+                await cluster.reconfiguration.promote_member(2, recheck=always_permitted)
             with pytest.raises(MemberNotFound):
-                await cluster.reconfiguration.promote_member(9)
+                await cluster.reconfiguration.promote_member(9, recheck=always_permitted)
 
             assert cluster.reconfiguration.promotions_succeeded == 1
             assert cluster.reconfiguration.promotions_failed == {MemberNotLearner.text: 1, MemberNotFound.text: 1}
@@ -347,7 +348,7 @@ def test_a_promotion_may_not_cost_the_quorum(tmp_path: Path) -> None:
 
     def request(cluster: ClusterDouble) -> Awaitable[object]:
         cluster.progress = {1: 100, 5: 100}
-        return cluster.reconfiguration.promote_member(5)
+        return cluster.reconfiguration.promote_member(5, recheck=always_permitted)
 
     refusal, cluster = refused(tmp_path, members, request)
     assert refusal is MemberNotEnoughStarted
@@ -362,11 +363,11 @@ def test_another_member_than_the_leader_forwards_a_promotion(tmp_path: Path) -> 
         async with open_cluster(tmp_path, [voter(1), voter(2), learner(3)]) as cluster:
             cluster.progress = {}
             with pytest.raises(NotLeader):
-                await cluster.reconfiguration.promote_member(3)
+                await cluster.reconfiguration.promote_member(3, recheck=always_permitted)
             cluster.answer_of_leader = (voter(3),)
-            assert await cluster.reconfiguration.promote_member(3) == (voter(3),)
+            assert await cluster.reconfiguration.promote_member(3, recheck=always_permitted) == (voter(3),)
             with pytest.raises(NotLeader):
-                await cluster.reconfiguration.promote_as_leader(3)
+                await cluster.reconfiguration.promote_as_leader(3, recheck=always_permitted)
 
             assert cluster.forwarded == [3, 3] and not cluster.proposed
 
@@ -380,7 +381,7 @@ def test_readiness_is_judged_when_everything_committed_is_applied(
         async with open_cluster(tmp_path, [voter(1), learner(2)]) as cluster:
             cluster.progress[2] = 100
             cluster.applied_index = 99
-            waiting = asyncio.ensure_future(cluster.reconfiguration.promote_member(2))
+            waiting = asyncio.ensure_future(cluster.reconfiguration.promote_member(2, recheck=always_permitted))
             await asyncio.sleep(0)
             assert not cluster.proposed
             cluster.applied_index = 100
@@ -388,6 +389,6 @@ def test_readiness_is_judged_when_everything_committed_is_applied(
             cluster.applied_index = 99
             monkeypatch.setattr(module, "APPLY_SECONDS_MAX", 0.01)
             with pytest.raises(TimeoutWaitAppliedIndex):
-                await cluster.reconfiguration.promote_member(2)
+                await cluster.reconfiguration.promote_member(2, recheck=always_permitted)
 
     run(scenario())

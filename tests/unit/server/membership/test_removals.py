@@ -8,6 +8,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import MemberRemoved
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry
 from etcdkit.server.membership.removals import Removals
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change, remove_change
 from etcdkit.storage.wal.reader import read_contents
@@ -67,7 +68,7 @@ def test_a_removed_leader_leads_until_another_member_tells_it(tmp_path: Path) ->
             assert member.membership.is_removed(member.member_id)
             assert member.raft.is_removed_leader and not member.fatal.done()
             with pytest.raises(EtcdError):
-                await member.cluster.reconfiguration.promote_as_leader(VOTER.id)
+                await member.cluster.reconfiguration.promote_as_leader(VOTER.id, recheck=always_permitted)
 
             member.peers.on_removed_here()
             assert isinstance(member.fatal.result(), MemberRemoved)

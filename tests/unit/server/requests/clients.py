@@ -79,7 +79,9 @@ class Clients:
 @asynccontextmanager
 async def open_clients(directory: Path, *, elect: bool = True, **settings: Any) -> AsyncIterator[Clients]:
     clients = Clients()
-    listener = ApiListener(deliver=clients.take, is_cancelled=clients.cancelled.__contains__)
+    listener = ApiListener(
+        deliver=clients.take, is_cancelled=clients.cancelled.__contains__, recheck=lambda call_id: None
+    )
     async with open_member(directory, listener=listener, **settings) as member:
         clients.member = member
         if elect:

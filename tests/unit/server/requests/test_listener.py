@@ -10,7 +10,7 @@ from tests.support.server.member_on_disk import open_member
 
 
 def test_the_defaults_do_nothing() -> None:
-    listener = ApiListener()
+    listener = ApiListener(recheck=lambda call_id: None)
 
     assert listener.is_wanted(1) and not listener.is_cancelled(1)
     listener.deliver([])
@@ -25,6 +25,7 @@ def test_each_turn_corks_then_delivers_then_flushes(tmp_path: Path) -> None:
         cork=lambda: steps.append("cork"),
         deliver=lambda answers: steps.append(f"deliver {[call_id for call_id, _ in answers]}"),
         flush=lambda: steps.append("flush"),
+        recheck=lambda call_id: None,
     )
 
     async def scenario() -> None:

@@ -7,6 +7,7 @@ import pytest
 
 from etcdkit.base.errors import NoSpace, RequestTooLarge, Stopped
 from etcdkit.base.invariant import StorageError
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.requests.v2_keys import PATH_DEPTH_MAX, V2Keys
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.v2store import V2Error
@@ -18,7 +19,7 @@ from tests.support.server.member_on_disk import open_member
 async def put(keys: V2Keys, path: str, value: str = "v", *, expire_ns: int = 0) -> object:
     request = RequestV2("PUT", path, value)
     request.expire_ns = expire_ns
-    answer = await keys.call(request)
+    answer = await keys.call(request, recheck=always_permitted)
     assert isinstance(answer, V2Answer)
     return answer.outcome
 
@@ -89,8 +90,8 @@ def test_at_its_size_limit_the_tree_accepts_only_deletes(tmp_path: Path) -> None
             )
             await put(keys, "/1/a", "x" * 1000)
             with pytest.raises(NoSpace):
-                keys.propose(RequestV2("POST", "/1/b"), lambda _: None)
-            await keys.call(RequestV2("DELETE", "/1/a"))
+                keys.propose(RequestV2("POST", "/1/b"), lambda _: None, recheck=always_permitted)
+            await keys.call(RequestV2("DELETE", "/1/a"), recheck=always_permitted)
             await put(keys, "/1/b")
 
     run(scenario())

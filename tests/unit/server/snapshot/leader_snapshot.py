@@ -142,7 +142,7 @@ async def open_follower(
     """Open a member with its own data in `directory`/live, and the snapshot that will replace that data."""
     follower = Follower()
     # Without watchers, the server has new events to write only after it has installed a snapshot.
-    listener = ApiListener(write_events=lambda: follower.note("restored"))
+    listener = ApiListener(write_events=lambda: follower.note("restored"), recheck=lambda call_id: None)
     # With this interval, an installation that waits for the timer of the commits does not end.
     async with open_member(directory / "live", listener=listener, backend_batch_interval_seconds=3600) as member:
         follower.member = member

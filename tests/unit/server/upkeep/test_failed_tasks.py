@@ -12,6 +12,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.loop.tasks import run_on_thread
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.upkeep import compaction_runner
 from etcdkit.storage.backend.jobs.child import Child
 from etcdkit.storage.maintenance_rules import Task
@@ -71,7 +72,7 @@ def fail_call(patch, number):
 
 
 async def defragment(maintenance):
-    await maintenance.defragment()
+    await maintenance.defragment(recheck=always_permitted)
 
 
 async def download(maintenance):

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.storage import maintenance_rules
 from etcdkit.storage.maintenance_rules import Task
 from tests.support.event_loop import run, until
@@ -62,8 +63,8 @@ def test_it_waits_for_the_reader_only_if_it_needs_the_space(disk, paused_reader,
     async def scenario():
         async with member_with_room(disk, share) as member:
             async with paused_reader(member):
-                await member.upkeep.maintenance.defragment()
-                second = asyncio.ensure_future(member.upkeep.maintenance.defragment())
+                await member.upkeep.maintenance.defragment(recheck=always_permitted)
+                second = asyncio.ensure_future(member.upkeep.maintenance.defragment(recheck=always_permitted))
                 await (check_waits(member, second) if waits else second)
             await second
             assert count_copies(member) == 2
@@ -81,7 +82,7 @@ def test_its_second_pass_waits_and_lets_compactions_run(disk, paused_reader, mon
             async with paused_reader(member):
                 compaction = asyncio.ensure_future(compact(member))
                 await until(lambda: member.store.counters.compacted_keys)
-                defragmentation = asyncio.ensure_future(member.upkeep.maintenance.defragment())
+                defragmentation = asyncio.ensure_future(member.upkeep.maintenance.defragment(recheck=always_permitted))
                 await compaction
                 await member.put(1)
                 await compact(member)
@@ -97,7 +98,7 @@ def test_it_fails_at_once_if_no_replaced_file_holds_the_space(disk, paused_reade
     async def scenario():
         async with member_with_room(disk, 0.8) as member, paused_reader(member):
             with pytest.raises(EtcdError, match="no space left on device"):
-                await member.upkeep.maintenance.defragment()
+                await member.upkeep.maintenance.defragment(recheck=always_permitted)
 
     run(scenario())
 
@@ -106,8 +107,8 @@ def test_a_compaction_hurries_only_once_the_space_is_free(disk):
     async def scenario():
         async with member_with_room(disk, 1.6, compaction_sleep_interval_seconds=3600.0) as member:
             async with paused_hash(member):
-                await member.upkeep.maintenance.defragment()
-                second = asyncio.ensure_future(member.upkeep.maintenance.defragment())
+                await member.upkeep.maintenance.defragment(recheck=always_permitted)
+                second = asyncio.ensure_future(member.upkeep.maintenance.defragment(recheck=always_permitted))
                 await request_compaction(member)
                 await until(lambda: member.store.counters.compacted_keys)
                 deleted = member.store.counters.compacted_keys
@@ -124,7 +125,7 @@ def test_the_space_guard_compacts_while_its_defragmentation_waits(disk):
         async with member_with_room(disk, 1.6, quota_backend_bytes=20 * MIB) as member:
             guard, now = member.upkeep.space, asyncio.get_running_loop().time()
             async with paused_hash(member):
-                await member.upkeep.maintenance.defragment()
+                await member.upkeep.maintenance.defragment(recheck=always_permitted)
                 await compact(member)
                 guard._settings = replace(member.settings, reclaim_space_at_percent=50)
                 guard.tick(now)

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdkit.base.host.memory_plan import MemoryPlan
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.storage import maintenance_rules
 from etcdkit.storage.backend import deletion_budget
@@ -87,7 +88,7 @@ def test_a_second_snapshot_takes_its_memory_from_the_reserve():
 def test_a_compaction_deletes_nothing_until_a_defragmentation_has_ended(tmp_path, last_signal):
     async def scenario():
         async with aged_member(tmp_path) as member:
-            defragmentation = asyncio.ensure_future(member.upkeep.maintenance.defragment())
+            defragmentation = asyncio.ensure_future(member.upkeep.maintenance.defragment(recheck=always_permitted))
             await until(member.backend.is_disk_busy)
             [job] = member.backend._jobs._jobs
             await until(lambda: job._original is not None)
@@ -111,7 +112,7 @@ def test_a_defragmentation_follows_earlier_compactions_although_more_keep_coming
             filled = member.backend.size_bytes()
             member.store.compact(member.store.current_revision // 10)
             await request_compaction(member)
-            defragmentation = asyncio.ensure_future(member.upkeep.maintenance.defragment())
+            defragmentation = asyncio.ensure_future(member.upkeep.maintenance.defragment(recheck=always_permitted))
             while not defragmentation.done():
                 await member.put(1)
                 await request_compaction(member)
@@ -135,7 +136,7 @@ def test_a_compaction_hurries_for_a_defragmentation_as_far_as_the_quota_allows(t
 
             monkeypatch.setattr(deletion_budget, "compaction_leaves_max", note_budget)
             await request_compaction(member)
-            defragmenting = asyncio.create_task(member.upkeep.maintenance.defragment())
+            defragmenting = asyncio.create_task(member.upkeep.maintenance.defragment(recheck=always_permitted))
             await member.upkeep.compactions.wait_finished()
             grown = backend.size_bytes() - filled
             await defragmenting
@@ -155,7 +156,7 @@ def test_a_defragmentation_frees_the_space_of_a_compaction_that_waits_for_a_read
                 compaction = asyncio.ensure_future(compact(member))
                 await until(lambda: member.store.counters.compacted_keys)
                 filled = member.backend.size_bytes()
-                await member.upkeep.maintenance.defragment()
+                await member.upkeep.maintenance.defragment(recheck=always_permitted)
                 assert member.backend.size_bytes() < 0.6 * filled
                 await compaction
 

@@ -7,6 +7,7 @@ from contextlib import closing
 
 import pytest
 
+from etcdkit.server.requests.recheck import always_permitted
 from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.storage import maintenance_rules
 from etcdkit.storage.backend.backend import Backend
@@ -50,7 +51,7 @@ def test_an_aged_store_shrinks_as_estimated_and_never_grows(tmp_path, sizes, old
             copy_files(tmp_path / "online", tmp_path / "offline")
             content = backend.hash()
 
-            await member.upkeep.maintenance.defragment()
+            await member.upkeep.maintenance.defragment(recheck=always_permitted)
 
             packed = backend.size_bytes()
             assert backend.hash() == content
