@@ -155,7 +155,8 @@ class RaftLoop:
         """Begin. The only member of a cluster needs no network. Raise the error if the member has failed already."""
         if self._early_failure is not None:
             raise self._early_failure
-        self.state = _change(self.state, RUNNING)
+        if self.state != STOPPED:  # a stop may come while the start checks for corruption
+            self.state = _change(self.state, RUNNING)
         self._requests = requests
         self._reads = reads
         self._listener = listener
