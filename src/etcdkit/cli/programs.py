@@ -4,6 +4,14 @@ Without them `etcd` and `etcdutl` run the program of that name that they hide on
 they say in one line what to install, and so do the few commands of `etcdctl` that work on files of a server.
 """
 
+# Some of these fail on a machine that `_check_machine` refuses.
+__lazy_modules__ = [
+    "etcdkit.base.install.installation",
+    "etcdkit.cli.etcd.collector",
+    "etcdkit.cli.etcd.process",
+    "etcdkit.cli.etcdutl.main",
+]
+
 import gc
 import os
 import signal
@@ -13,7 +21,11 @@ from importlib.util import find_spec
 from typing import Final, NoReturn
 
 from etcdkit.base.host.processor import find_processor_fault
+from etcdkit.base.install.installation import resolve_links
 from etcdkit.cli.common.signals import exit_on_termination
+from etcdkit.cli.etcd.collector import collect_rarely, lasting_imports
+from etcdkit.cli.etcd.process import set_process_name, set_signal_actions
+from etcdkit.cli.etcdutl.main import main as run_etcdutl
 from etcdkit.embed.libraries import advice_before
 
 # The programs that were tried in this process. A shim, as of pyenv, could otherwise lead back to one for ever.
@@ -25,10 +37,6 @@ def etcd() -> NoReturn:
     sys.set_lazy_imports("normal")  # A late import may find the files of another release, or no free descriptor.
     exit_on_termination()
     _check_machine("etcd")
-    from etcdkit.base.install.installation import resolve_links
-    from etcdkit.cli.etcd.collector import lasting_imports
-    from etcdkit.cli.etcd.process import set_process_name, set_signal_actions
-
     resolve_links()
     set_process_name()
     set_signal_actions()
@@ -42,12 +50,8 @@ def etcdutl() -> int:
     """Run `etcdutl`; return its exit code."""
     exit_on_termination()
     _check_machine("etcdutl")
-    from etcdkit.cli.etcd.collector import collect_rarely
-
     collect_rarely()
-    from etcdkit.cli.etcdutl.main import main
-
-    code = main()
+    code = run_etcdutl()
     gc.freeze()  # spares the collections of Python's exit
     return code
 

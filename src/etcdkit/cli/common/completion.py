@@ -15,6 +15,8 @@ Rules
   * Values of flags and arguments of commands are left to the shell, except the names of contexts.
 """
 
+__lazy_modules__ = ["etcdkit.client.contexts"]
+
 import os
 import sys
 from collections.abc import Callable, Sequence
@@ -23,6 +25,7 @@ from typing import Final
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.flags import STRINGS, CommandFlag, FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
+from etcdkit.client.contexts import ContextFile
 
 WITHOUT_DESCRIPTIONS: Final = "__completeNoDesc"
 FILE_NAMES: Final = ":0"
@@ -84,8 +87,6 @@ def _word_choices(command: Command) -> Choices:
 
 
 def _context_choices() -> Choices:
-    from etcdkit.client.contexts import ContextFile
-
     try:
         return [(name, "") for name in sorted(ContextFile(os.environ).tables) if name.isprintable()]
     except ValueError:

@@ -7,6 +7,7 @@ from typing import Final
 
 from etcdkit.admin.errors import AdminError, ClusterRefused, DownloadError, FileError, InvalidDatabase
 from etcdkit.base.invariant import StorageError
+from etcdkit.cli.common.output import safe_message
 
 OK: Final = 0
 ERROR: Final = 1
@@ -51,6 +52,4 @@ def exit_of(error: AdminError | StorageError) -> Exit:
     """The text may have URLs and errors of a cluster, which must not steer the terminal."""
     if isinstance(error, Exit):
         return error
-    from etcdkit.cli.common.output import safe_message
-
     return Exit(_CODES.get(type(error), ERROR), "\n".join(map(safe_message, command_text(error).split("\n"))))

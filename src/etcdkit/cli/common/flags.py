@@ -10,6 +10,9 @@ click is not used: it does not support this syntax (shorthands with values, word
 and importing it takes longer than the rest of a `get`.
 """
 
+__lazy_modules__ = ["csv"]
+
+import csv
 from collections.abc import Sequence
 from typing import Final
 
@@ -73,8 +76,6 @@ def _split_list(text: str) -> list[str]:
         return []
     if '"' not in text:
         return text.split(",")
-    import csv
-
     try:
         return next(csv.reader([text]))
     except csv.Error as error:

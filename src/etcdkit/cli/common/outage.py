@@ -8,18 +8,18 @@ After a timeout, etcdctl asks a member whether it has a leader, which takes up t
 `/health` for that, after 3 s and then every 15 s.
 """
 
+__lazy_modules__ = ["etcdkit.client.rpc.aio", "etcdkit.client.rpc.client"]
+
 from collections.abc import Callable
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.throttle import Throttle
 from etcdkit.cli.common.output import print_error
 from etcdkit.client.core.failure import Failure, classify, status_text
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio import AsyncRpcClient
-    from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.rpc.client import RpcClient
 
 # A failover or a quick restart is not worth a line.
 QUIET_SECONDS: Final = 3.0

@@ -5,6 +5,9 @@ connection to a server, or an event loop's own pipe while it ends, must be an er
 process.
 """
 
+# It loads compiled code, which a start does not need.
+__lazy_modules__ = ["etcdkit.base.display.key_text"]
+
 import errno
 import io
 import os
@@ -12,6 +15,7 @@ import signal
 import sys
 from typing import TYPE_CHECKING, Final, TextIO
 
+from etcdkit.base.display.key_text import safe_text
 from etcdkit.base.go.text import to_bytes
 
 if TYPE_CHECKING:
@@ -57,8 +61,6 @@ def print_error(text: str) -> None:
 
 def safe_message(text: str) -> str:
     """Return `safe_text`, but keep the bytes that a legacy locale can print: a path must stay usable."""
-    from etcdkit.base.display.key_text import safe_text  # it loads compiled code, which a start does not need
-
     as_shown = to_bytes(text).decode(sys.getfilesystemencoding(), "surrogateescape")
     return text if as_shown.isprintable() else safe_text(text)
 

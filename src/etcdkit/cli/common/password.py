@@ -4,9 +4,12 @@ If standard input is not a terminal, the prompts are printed anyway, and the ans
 answers in.
 """
 
+__lazy_modules__ = ["getpass"]
+
 import os
 import signal
 import sys
+from getpass import getpass
 
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 
@@ -36,8 +39,6 @@ def ask(question: str) -> bytes:
 
 
 def _ask_terminal(question: str) -> bytes:
-    from getpass import getpass
-
     # Ctrl-C usually ends the process at once. Here it must raise first, so that `getpass` restores the echo.
     handler = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:

@@ -1,20 +1,20 @@
 """What each command of etcdctl and etcdutl gets: its arguments, its variables, its flags, and its printer."""
 
+__lazy_modules__ = ["etcdkit.cli.common.printer.base", "etcdkit.cli.common.printer.choice"]
+
 import os
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.go.text import to_bytes, to_system_text
 from etcdkit.cli.common.exits import BAD_ARGS, Exit, command_text
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.output import print_error
-
-if TYPE_CHECKING:
-    from etcdkit.cli.common.printer.base import Printer
-
+from etcdkit.cli.common.printer.base import Printer
+from etcdkit.cli.common.printer.choice import make_printer
 
 # These have two codes for some characters, so `os.fsencode` can return other bytes than the process got.
 AMBIGUOUS_ENCODINGS: Final = ("big5", "big5hkscs", "gb18030")
@@ -68,8 +68,6 @@ class CommandSession:
 
     def printer(self) -> Printer:
         """Return the printer for the selected format."""
-        from etcdkit.cli.common.printer.choice import make_printer
-
         return make_printer(self.format, sys.stdout.buffer, hex_wanted=self.hex, behavior=self.behavior)
 
     def read_settings[SettingsT](self, kind: type[SettingsT]) -> SettingsT:

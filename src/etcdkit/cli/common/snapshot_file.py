@@ -1,9 +1,10 @@
 """Reads the data for `snapshot status` from a file: a hash over its content, revision, number of keys, size."""
 
+__lazy_modules__ = ["etcdkit.server.datadir.inspect", "etcdkit.server.datadir.offline"]
+
 import os
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import google_crc32c
 from google.protobuf.message import DecodeError
@@ -13,13 +14,12 @@ from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.go.text import quote, to_text
 from etcdkit.cli.common.printer.base import SnapshotStatus
 from etcdkit.pb.kv_pb2 import KeyValue
+from etcdkit.server.datadir.inspect import DatabaseReader
+from etcdkit.server.datadir.offline import open_file
 from etcdkit.storage.bolt.pages import PAGE_BYTES_MIN, BoltError, decode_meta
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import is_tombstone
-
-if TYPE_CHECKING:
-    from etcdkit.server.datadir.inspect import DatabaseReader
 
 
 def snapshot_status(path: str, behavior: Behavior = V3_5) -> SnapshotStatus:
@@ -40,8 +40,6 @@ def _open(path: Path) -> DatabaseReader:
     except BoltError:
         if find_spec("lmdb") is None:
             raise
-    from etcdkit.server.datadir.offline import open_file
-
     return open_file(path)
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from etcdkit.base.disk.files import NotUtf8Error
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
+from etcdkit.cli.common.password import ask
 from etcdkit.transport.dial.context import load_key_pair, make_context, without_added_cas
 from etcdkit.transport.dial.renewal import ClientFiles, ClientPems
 
@@ -57,8 +58,6 @@ def _ask_password(key: str) -> bytes:
     if key not in _typed_passwords:
         if not sys.stdin.isatty():
             raise Exit(BAD_ARGS, f"tls: failed to parse private key: {key} is protected by a password")
-        from etcdkit.cli.common.password import ask
-
         _typed_passwords[key] = ask(f"Password of {key}: ")
     return _typed_passwords[key]
 

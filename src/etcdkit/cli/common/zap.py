@@ -3,6 +3,9 @@
 `caller` is the source position of the same message in etcd's tools, because scripts and tests compare whole lines.
 """
 
+__lazy_modules__ = ["datetime"]
+
+import datetime
 import json
 import time
 from collections.abc import Mapping
@@ -32,8 +35,6 @@ def log_line(
 
 def console_line(level: str, message: str, *, caller: str, fields: Mapping[str, object] | None = None) -> str:
     """Return one line in zap's console format, which the offline commands use: columns separated by tabs."""
-    import datetime
-
     stamp = datetime.datetime.now().astimezone().isoformat(timespec="seconds").replace("+00:00", "Z")
     columns = [stamp, level, caller, message]
     if fields:

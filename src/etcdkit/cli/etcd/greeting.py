@@ -4,16 +4,13 @@ import logging
 import os
 import shlex
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from etcdkit.base.go.text import to_bytes
 from etcdkit.base.go.urls import parse_url
 from etcdkit.base.log import write_beside_log
 from etcdkit.base.log.output import STDERR, StreamOutput
+from etcdkit.embed.etcd import Etcd
 from etcdkit.embed.settings.config import CLIENT_URL_DEFAULT, Config
-
-if TYPE_CHECKING:
-    from etcdkit.embed.etcd import Etcd
 
 
 def greet(log: logging.Logger, etcd: Etcd) -> None:

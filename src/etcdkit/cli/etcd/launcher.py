@@ -22,6 +22,9 @@ A forked member is still a process that a test can kill or pause. Unlike in prod
 the graceful shutdown, and the check for an existing cluster.
 """
 
+# A launcher that starts only other programs works without the server's libraries.
+__lazy_modules__ = ["etcdkit.cli.etcd.main", "etcdkit.storage"]
+
 import contextlib
 import gc
 import importlib
@@ -33,6 +36,8 @@ import sys
 from collections.abc import Sequence
 from typing import Any, Final, NoReturn
 
+from etcdkit.cli.etcd.main import run_command
+from etcdkit.storage import files
 from etcdkit.throwaway.process import OURS
 
 # All that a member imports while it starts.
@@ -150,9 +155,6 @@ def _become(command: Sequence[str], log: str, folder: str, *, is_small: bool) ->
 
 
 def _run_ours(command: Sequence[str], *, is_small: bool) -> int:
-    from etcdkit.cli.etcd.main import run_command
-    from etcdkit.storage import files
-
     if is_small:
         files.preallocate = reserve_nothing
     return run_command(command)

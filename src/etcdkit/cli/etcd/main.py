@@ -5,6 +5,20 @@ the parent sees a process killed by that signal, as with etcd. Process 1 (in a c
 the kernel does not kill it this way. A signal during the start cancels the start.
 """
 
+# Help, a proxy and a member each need only some. A member uses none for the first time once it serves.
+__lazy_modules__ = [
+    "etcdkit.cli.etcd.check",
+    "etcdkit.cli.etcd.crash_report",
+    "etcdkit.cli.etcd.demo",
+    "etcdkit.cli.etcd.discovery_report",
+    "etcdkit.cli.etcd.greeting",
+    "etcdkit.cli.etcd.proxy_command",
+    "etcdkit.cli.etcd.watchdog",
+    "etcdkit.embed.etcd",
+    "etcdkit.proxy.v2.run",
+    "uvloop",
+]
+
 import asyncio
 import logging
 import os
@@ -15,18 +29,29 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, NoReturn
 
+import uvloop
+
 from etcdkit.base.disk.umask import make_files_private
 from etcdkit.base.invariant import MemberRemoved, StorageError
 from etcdkit.base.log import close_logger, log_fatal, log_info, log_warn
 from etcdkit.cli.etcd.allocator import keep_freed_memory
+from etcdkit.cli.etcd.check import run_check
 from etcdkit.cli.etcd.collector import collect_rarely, keep_started_objects
+from etcdkit.cli.etcd.crash_report import report_crashes
+from etcdkit.cli.etcd.demo import run_demo
+from etcdkit.cli.etcd.discovery_report import log_discovery_failed
+from etcdkit.cli.etcd.greeting import greet
 from etcdkit.cli.etcd.open_files import raise_open_files_limit
+from etcdkit.cli.etcd.proxy_command import run_proxy
 from etcdkit.cli.etcd.start import EXIT_REFUSED, EarlyExit, Prepared, log_failed_start, prepare
+from etcdkit.cli.etcd.watchdog import watch_loop
 from etcdkit.embed.discovery.attempts import FULL
+from etcdkit.embed.etcd import serve
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import DiscoveryFailed, StartError
 from etcdkit.embed.startup_log import log_closing
+from etcdkit.proxy.v2.run import serve_v2_proxy
 
 SUB_COMMANDS: Final = ("gateway", "grpc-proxy")
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
@@ -44,21 +69,14 @@ def run_command(arguments: Sequence[str]) -> int:
         return EXIT_REFUSED
     raise_open_files_limit()
     if len(arguments) > 1 and arguments[1] in SUB_COMMANDS:
-        # Imported here because a member does not need it.
-        from etcdkit.cli.etcd.proxy_command import run_proxy
-
         return run_proxy(arguments)
     if len(arguments) > 1 and arguments[1] == "demo":
-        from etcdkit.cli.etcd.demo import run_demo
-
         return run_demo(arguments[2:])
     try:
         prepared = prepare(arguments, os.environ)
     except EarlyExit as ended:
         return ended.code
     if prepared.is_check:
-        from etcdkit.cli.etcd.check import run_check
-
         return run_check(prepared)
     make_files_private()
     return _run_member(prepared)
@@ -66,9 +84,6 @@ def run_command(arguments: Sequence[str]) -> int:
 
 def _run_member(prepared: Prepared) -> int:
     collect_rarely()
-    # Imported here because help and errors need no event loop.
-    import uvloop
-
     keep_freed_memory()
     received: list[signal.Signals] = []
     code = EXIT_REFUSED
@@ -122,11 +137,6 @@ async def _serve_until_signal(prepared: Prepared, received: list[signal.Signals]
 async def _serve(config: Config, log: logging.Logger, *, on_ready: Callable[[], None], until: asyncio.Event) -> None:
     """Run the member, or the v2 proxy: if requested, or as --discovery-fallback if the cluster is full."""
     if not config.is_proxy:
-        from etcdkit.cli.etcd.crash_report import report_crashes
-        from etcdkit.cli.etcd.greeting import greet
-        from etcdkit.cli.etcd.watchdog import watch_loop
-        from etcdkit.embed.etcd import serve
-
         report_crashes(config.data_path, config.wal_path)
         try:
             await serve(config, log, on_ready=on_ready, until=until, watch=watch_loop, greet=partial(greet, log))
@@ -136,8 +146,6 @@ async def _serve(config: Config, log: logging.Logger, *, on_ready: Callable[[], 
                 raise
             text = "discovery cluster is full, falling back to proxy"
             log_warn(log, text, fallback_proxy=config.discovery_fallback, error=error)
-    from etcdkit.proxy.v2.run import serve_v2_proxy
-
     await serve_v2_proxy(config, log, on_ready=on_ready, until=until)
 
 
@@ -150,9 +158,6 @@ def _log_end(log: logging.Logger, config: Config, error: Exception, *, was_ready
         log_fatal(log, "the member cannot go on", error=str(error) or type(error).__name__, **trace)
         return
     if isinstance(error, DiscoveryFailed):
-        # Imported here because most members do not use discovery.
-        from etcdkit.cli.etcd.discovery_report import log_discovery_failed
-
         log_discovery_failed(log, config, error)
         return
     log_failed_start(log, error, **trace)

@@ -4,18 +4,26 @@ exit 0    help
 exit 1    everything else: a proxy ends only if it cannot serve, or by a signal
 """
 
+__lazy_modules__ = ["etcdkit.cli.etcd.grpc_proxy", "etcdkit.proxy.grpc.run"]
+
 import logging
 import sys
 from collections.abc import Coroutine, Sequence
 from typing import Final
+
+import uvloop
 
 from etcdkit.base.log import build_logger, close_logger, log_info, log_warn
 from etcdkit.cli.common.cobra_usage import usage_text
 from etcdkit.cli.common.flags import FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.common.signals import exit_on_interrupt
 from etcdkit.cli.common.tree import Command
+from etcdkit.cli.etcd.grpc_proxy import read_settings
 from etcdkit.cli.etcd.proxy_table import GATEWAY_DETAILS, GATEWAY_FLAGS, GRPC_PROXY_DETAILS, GRPC_PROXY_FLAGS
 from etcdkit.embed.settings.errors import StartError
+from etcdkit.proxy.discovery import SrvSettings
+from etcdkit.proxy.gateway.start import GatewaySettings, WrongAddress, run_gateway
+from etcdkit.proxy.grpc.run import run_grpc_proxy
 
 EXIT_OK: Final = 0
 EXIT_FAILED: Final = 1
@@ -66,25 +74,22 @@ def _take_start(words: list[str]) -> bool:
 
 
 def _serve(proxy: str, flags: ParsedFlags, arguments: Sequence[str]) -> int:
-    import uvloop
-
     log = build_logger(level="debug" if proxy == GRPC_PROXY and flags.boolean("debug") else "info")
     log_info(log, "Running: ", args=list(arguments))
     exit_on_interrupt()
     try:
         work = _start_gateway(flags, log) if proxy == GATEWAY else _start_grpc_proxy(flags, log)
         uvloop.run(work)
+    except WrongAddress as error:
+        print(error, end="")
     except (StartError, OSError) as error:
-        _complain(error)
+        print(error, file=sys.stderr)
     finally:
         close_logger(log)
     return EXIT_FAILED
 
 
 def _start_gateway(flags: ParsedFlags, log: logging.Logger) -> Coroutine[None, None, None]:
-    from etcdkit.proxy.discovery import SrvSettings
-    from etcdkit.proxy.gateway.start import GatewaySettings, run_gateway
-
     settings = GatewaySettings(
         listen_address=flags.string("listen-addr"),
         endpoints=flags.strings("endpoints"),
@@ -100,18 +105,6 @@ def _start_gateway(flags: ParsedFlags, log: logging.Logger) -> Coroutine[None, N
 
 
 def _start_grpc_proxy(flags: ParsedFlags, log: logging.Logger) -> Coroutine[None, None, None]:
-    from etcdkit.cli.etcd.grpc_proxy import read_settings
-    from etcdkit.proxy.grpc.run import run_grpc_proxy
-
     if flags.boolean("experimental-enable-grpc-logging"):
         log_warn(log, "ignoring --experimental-enable-grpc-logging; a member can log requests with --audit-log")
     return run_grpc_proxy(read_settings(flags), log)
-
-
-def _complain(error: Exception) -> None:
-    from etcdkit.proxy.gateway.start import WrongAddress
-
-    if isinstance(error, WrongAddress):
-        print(error, end="")
-    else:
-        print(error, file=sys.stderr)

@@ -7,6 +7,9 @@
 Messages, their order and the exit codes are etcd's. Upstream: etcdmain.startEtcdOrProxyV2.
 """
 
+# Most members are configured by flags, and a YAML parser is large.
+__lazy_modules__ = ["etcdkit.embed.settings.config_file"]
+
 import dataclasses
 import errno
 import logging
@@ -26,6 +29,7 @@ from etcdkit.base.log import build_logger, close_logger, log_fatal, log_info, lo
 from etcdkit.cli.etcd.usage import USAGE, flags_text, version_text
 from etcdkit.embed.log_setup import build_configured_logger
 from etcdkit.embed.settings.config import V2_NOT_YET, Config
+from etcdkit.embed.settings.config_file import ConfigFileExit, read_config_file
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, NotSupportedYet, ShadowedVariable, StartError
 from etcdkit.embed.settings.flags import HelpWanted, ParsedServerFlags, UsageError, parse_arguments
 from etcdkit.embed.settings.initial_cluster import check_before_resolving
@@ -173,9 +177,6 @@ def _gather(
 
 
 def _read_file(path: str, log: logging.Logger) -> ParsedServerFlags:
-    # Imported here because most members are configured by flags, and a YAML parser is large.
-    from etcdkit.embed.settings.config_file import ConfigFileExit, read_config_file
-
     try:
         return read_config_file(path)
     except ConfigFileExit as error:

@@ -7,13 +7,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from math import nan, sqrt
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
-
-if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.schedule import LoadSchedule
-    from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.cli.etcdctl.schedule import LoadSchedule
+from etcdkit.client.rpc.aio import AsyncRpcClient
 
 # The part of a key that differs from all others; zeros follow.
 RANDOM_BYTES: Final = 9

@@ -8,20 +8,33 @@ It must start fast: this module imports only what every command needs. The comma
 It needs only the client's libraries; commands that work on files of a server name what is missing for them.
 """
 
+__lazy_modules__ = [
+    "etcdkit.cli.common.completion",
+    "etcdkit.cli.etcdctl.help",
+    "etcdkit.cli.etcdctl2.main",
+    "etcdkit.cli.etcdctl2.table",
+    "etcdkit.embed.libraries",
+]
+
 import gc
 import os
 import sys
 from typing import Final, NoReturn
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.completion import print_choices
 from etcdkit.cli.common.exits import ERROR, OK, Exit
 from etcdkit.cli.common.flags import FlagError, FlagSet
 from etcdkit.cli.common.output import die_of_closed_output, print_error
 from etcdkit.cli.common.session import read_arguments, read_environment
 from etcdkit.cli.common.signals import exit_on_interrupt, exit_on_termination
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
+from etcdkit.cli.etcdctl.help import usage_text
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import CONTEXT, ROOT, ROOT_FLAGS, flags_of, inherited_flags
+from etcdkit.cli.etcdctl2.main import run as run_api_2
+from etcdkit.cli.etcdctl2.table import COMMANDS
+from etcdkit.embed.libraries import advice_for
 
 API_VARIABLE: Final = "ETCDCTL_API"
 NO_CURRENT_CONTEXT: Final = "\nThere is no current context: pass --context=NAME, or export ETCDCTL_CONTEXT=NAME."
@@ -40,8 +53,6 @@ def main() -> int:
     try:
         return _run_api(os.environ.pop(API_VARIABLE, ""))
     except ModuleNotFoundError as error:
-        from etcdkit.embed.libraries import advice_for
-
         print_error(f"Error: {advice_for(error)}\n")
         return ERROR
     except Exception as error:
@@ -68,8 +79,6 @@ def describe(error: BaseException) -> str:
 def _run_api(api: str) -> int:
     """Run the program of one API. Except for an unknown API, this ends the process."""
     if api == "2":
-        from etcdkit.cli.etcdctl2.main import run as run_api_2
-
         _end(run_api_2(read_arguments(), read_environment()))
     if api not in ("", "3"):
         print_error(f"unsupported API version: {api}\n")
@@ -93,8 +102,6 @@ def _end(code: int) -> NoReturn:
 def run(words: list[str]) -> int:
     """Run one command line. Raises Exit for every failure."""
     if words and words[0].startswith("__complete"):
-        from etcdkit.cli.common.completion import print_choices
-
         print_choices(ROOT, inherited_flags, words)
         return OK
     try:
@@ -124,16 +131,12 @@ def run(words: list[str]) -> int:
 
 def _api_2_hint(word: str) -> str:
     """Return a hint for the commands of API 2; empty for other words."""
-    from etcdkit.cli.etcdctl2.table import COMMANDS
-
     if word not in [command.name for command in COMMANDS]:
         return ""
     return f"\n'{word}' is a command of API 2: ETCDCTL_API=2 etcdctl {word}"
 
 
 def _print_usage(path: list[Command]) -> None:
-    from etcdkit.cli.etcdctl.help import usage_text
-
     sys.stdout.write(usage_text(path))
     sys.stdout.flush()
 

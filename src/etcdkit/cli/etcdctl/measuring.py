@@ -4,13 +4,11 @@ import asyncio
 import sys
 from collections.abc import Callable, Coroutine
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from etcdkit.cli.etcdctl.load import Load, LoadResult
 from etcdkit.cli.etcdctl.progress_bar import REFRESH_SECONDS, ProgressBar, terminal_columns
-
-if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.load import Load, LoadResult
-    from etcdkit.cli.etcdctl.schedule import LoadSchedule
+from etcdkit.cli.etcdctl.schedule import LoadSchedule
 
 
 def run_loop(work: Coroutine[Any, Any, LoadResult]) -> LoadResult:

@@ -11,19 +11,56 @@ A child program inherits --context as that variable. Its user has not exported i
 servers does not use it: they would get the context's password.
 """
 
-import os
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Final
+__lazy_modules__ = [
+    "etcdkit.base.display.passwords",
+    "etcdkit.cli.common.discovery",
+    "etcdkit.cli.common.outage",
+    "etcdkit.cli.common.password",
+    "etcdkit.cli.common.printer.base",
+    "etcdkit.cli.common.tls",
+    "etcdkit.cli.common.zap",
+    "etcdkit.client.contexts",
+    "etcdkit.client.rpc.aio",
+    "etcdkit.client.rpc.client",
+    "etcdkit.client.rpc.errors",
+    "etcdkit.transport.grpc.keepalive",
+    "etcdkit.transport.srv",
+    "ssl",
+]
 
+import os
+import ssl
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from etcdkit.base.display.passwords import HIDDEN, hide_password, hide_url_password
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.go.duration import format_nanoseconds
 from etcdkit.base.go.text import GoError, join_escapes, to_bytes, to_text
 from etcdkit.cli.common.behave_as import BEHAVE_AS_VARIABLE, read_behavior
+from etcdkit.cli.common.discovery import find_endpoints
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit
 from etcdkit.cli.common.flags import INT, ParsedFlags
+from etcdkit.cli.common.outage import OutageNotice
+from etcdkit.cli.common.password import ask
+from etcdkit.cli.common.printer.base import Printer
 from etcdkit.cli.common.session import CommandSession
+from etcdkit.cli.common.tls import client_context
+from etcdkit.cli.common.zap import log_line
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
 from etcdkit.client.connection_settings import ConnectionSettings, NoEndpointWithTls, split_login
+from etcdkit.client.contexts import (
+    CONNECTION_VARIABLES,
+    SECRET_KEYS,
+    check_no_rivals,
+    names_servers,
+    read_context,
+    rival_variables,
+)
+from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.errors import rpc_text
 from etcdkit.client.variables import (
     CONTEXT_VARIABLE,
     INHERITED_VARIABLE,
@@ -31,14 +68,8 @@ from etcdkit.client.variables import (
     check_default_is_meant,
     variable_of,
 )
-
-if TYPE_CHECKING:
-    import ssl
-
-    from etcdkit.cli.common.printer.base import Printer
-    from etcdkit.client.rpc.aio import AsyncRpcClient
-    from etcdkit.client.rpc.client import RpcClient
-
+from etcdkit.transport.grpc.keepalive import make_keepalive
+from etcdkit.transport.srv import LookupFailed
 
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
@@ -112,8 +143,6 @@ class Session(CommandSession):
             self.context = None
         ignored: tuple[str, ...] = ()
         if self.context is not None:
-            from etcdkit.client.contexts import CONNECTION_VARIABLES, check_no_rivals
-
             ignored = CONNECTION_VARIABLES
             if not self.flags.is_given("context"):
                 try:
@@ -157,8 +186,6 @@ class Session(CommandSession):
         context = self.flags.string("context") if self.flags.is_given("context") else exported
         if not (program and context):
             return
-        from etcdkit.client.contexts import rival_variables
-
         self.settle()
         if self._replaces_servers(context):
             text = f"the command would inherit context {context!r}, and could reach another cluster than the flags name"
@@ -191,8 +218,6 @@ class Session(CommandSession):
 
         `side` is what the names of its flags begin with: "dest-" for the destination of a mirror.
         """
-        from etcdkit.client.rpc.client import RpcClient
-
         user, password = self._credentials(side)
         client = self._make_client(RpcClient, endpoints, user, password, named=named, iso_time=iso_time, side=side)
         if user:
@@ -213,8 +238,6 @@ class Session(CommandSession):
 
     def quiet_client(self, response_bytes_max: int) -> RpcClient:
         """Return a client that logs no failures, for a command that expects some. --max-recv-bytes wins if given."""
-        from etcdkit.client.rpc.client import RpcClient
-
         client = self._make_client(
             RpcClient, self.endpoints, *self._credentials(), is_quiet=True, response_bytes_max=response_bytes_max
         )
@@ -223,14 +246,10 @@ class Session(CommandSession):
 
     def make_async_client(self, endpoints: list[str] | None = None, *, is_quiet: bool = False) -> AsyncRpcClient:
         """Return a client for many calls at once; it authenticates at its first call. A quiet one logs no failures."""
-        from etcdkit.client.rpc.aio import AsyncRpcClient
-
         return self._make_client(AsyncRpcClient, endpoints or self.endpoints, *self._credentials(), is_quiet=is_quiet)
 
     async def new_async_client(self) -> AsyncRpcClient:
         """Return a client for commands that wait for several things at once. Its calls have no time limit."""
-        from etcdkit.client.rpc.aio import AsyncRpcClient
-
         self.is_endless = True
         user, password = self._credentials()
         client = self._make_client(AsyncRpcClient, self.endpoints, user, password, has_time_limit=False)
@@ -244,8 +263,6 @@ class Session(CommandSession):
 
     def report_outages(self, client: RpcClient | AsyncRpcClient, activity: str) -> None:
         """Let the client say on standard error why it waits. All but quiet clients do so from the start."""
-        from etcdkit.cli.common.outage import OutageNotice
-
         limit_seconds = None if self.is_endless else self.command_seconds
         OutageNotice(activity, self.dial_seconds, limit_seconds=limit_seconds).follow(client)
 
@@ -265,8 +282,6 @@ class Session(CommandSession):
             user = self.flags.string("user")
             if chosen.verifies or not (user or any(text.startswith("https:") for text in self.endpoints)):
                 return None
-        from etcdkit.cli.common.tls import client_context
-
         return client_context(cert=chosen.cert, key=chosen.key, authority=chosen.ca, verify=chosen.verifies)
 
     def printer(self) -> Printer:
@@ -293,8 +308,6 @@ class Session(CommandSession):
 
     def _replaces_servers(self, context: str) -> bool:
         """Return whether flags name servers that the context does not name."""
-        from etcdkit.client.contexts import names_servers
-
         flags = ("endpoints", "discovery-srv", "discovery-srv-name")
         given = [flag for flag in flags if self.flags.is_given(flag) and flag not in self.from_context]
         endpoints = self.flag_endpoints if "endpoints" in given else []
@@ -305,8 +318,6 @@ class Session(CommandSession):
             raise Exit(BAD_ARGS, str(error)) from None
 
     def _apply_context(self, name: str) -> None:
-        from etcdkit.client.contexts import SECRET_KEYS, read_context
-
         given = [flag.name for flag in GLOBAL_FLAGS if self.flags.is_given(flag.name)]
         try:
             settings = read_context(join_escapes(name), given, self.environment, self.warn)
@@ -337,8 +348,6 @@ class Session(CommandSession):
         is_quiet: bool = False,
         response_bytes_max: int = 0,
     ) -> AnyClient:
-        from etcdkit.transport.grpc.keepalive import make_keepalive
-
         first = endpoints[0] if endpoints else ""
         response_bytes_max = max(self.flags.integer("max-recv-bytes"), 0) or response_bytes_max
         try:
@@ -376,9 +385,6 @@ class Session(CommandSession):
             raise Exit(ERROR, str(error)) from None
 
     def _look_up(self, domain: str, service_name: str) -> list[str]:
-        from etcdkit.cli.common.discovery import find_endpoints
-        from etcdkit.transport.srv import LookupFailed
-
         try:
             return find_endpoints(domain, service_name, is_insecure=self.flags.boolean("insecure-discovery"))
         except LookupFailed as error:
@@ -388,8 +394,6 @@ class Session(CommandSession):
         for name in [name for name in self.environment if name.startswith(VARIABLE_PREFIX)]:
             if name in used or name in self.own_variables or name in (BEHAVE_AS_VARIABLE, CONTEXT_VARIABLE):
                 continue
-            from etcdkit.cli.common.zap import log_line
-
             if name in given:
                 self.print_error(
                     log_line(
@@ -411,8 +415,6 @@ class Session(CommandSession):
             )
 
     def _print_settings(self) -> None:
-        from etcdkit.base.display.passwords import HIDDEN, hide_password, hide_url_password
-
         lines = []
         for flag in GLOBAL_FLAGS:
             if flag.name in RARE_FLAGS and not self.flags.is_given(flag.name):
@@ -425,8 +427,6 @@ class Session(CommandSession):
             elif flag.kind == INT:
                 shown = str(value)
             elif isinstance(value, int):
-                from etcdkit.base.go.duration import format_nanoseconds
-
                 shown = format_nanoseconds(value)
             elif isinstance(value, str):
                 shown = hide_password(variable_of(flag.name), value)
@@ -448,8 +448,6 @@ class Session(CommandSession):
             return b"", b""
         name, secret = split_login(to_bytes(user), to_bytes(password))
         if secret is None:
-            from etcdkit.cli.common.password import ask
-
             secret = ask("Destination Password: " if side else "Password: ")
             self.flags.set(side + "password", to_text(secret))  # for further clients
         # If one of the two is missing, etcd's client does not authenticate at all.
@@ -465,9 +463,6 @@ class _Reporter:
         self._iso_time = iso_time
 
     def __call__(self, attempts: int, error: EtcdError) -> None:
-        from etcdkit.cli.common.zap import log_line
-        from etcdkit.client.rpc.errors import rpc_text
-
         self._session.print_error(
             log_line(
                 "warn",

@@ -9,10 +9,13 @@ Rules
 Upstream: client/client.go; the texts of errors are its texts.
 """
 
+__lazy_modules__ = ["http"]
+
 import os
 import re
 from binascii import b2a_base64
 from collections.abc import Callable, Sequence
+from http import HTTPStatus
 from math import inf
 from time import monotonic
 from typing import Final, NamedTuple
@@ -217,8 +220,6 @@ def _hide_password(body: bytes) -> bytes:
 
 
 def _phrase(status: int) -> str:
-    from http import HTTPStatus
-
     try:
         return HTTPStatus(status).phrase
     except ValueError:

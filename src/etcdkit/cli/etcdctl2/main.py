@@ -17,6 +17,8 @@ Output and exit codes match etcdctl 3.4.23, except for help, --version and these
 Upstream: etcdctl/ctlv2/ctl.go and github.com/urfave/cli 1.22.
 """
 
+__lazy_modules__ = ["etcdkit.cli.etcdctl2.help"]
+
 from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 from typing import Final, Protocol, cast
@@ -28,6 +30,7 @@ from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import NO_HELP_TOPIC, OK, Failure, plain_line, server_error_line
 from etcdkit.cli.etcdctl2.flags import TwoForms, parse_command_flags, parse_group_flags, take_late_options
+from etcdkit.cli.etcdctl2.help import app_text, command_text, group_text
 from etcdkit.cli.etcdctl2.output import print_line, write, write_error
 from etcdkit.cli.etcdctl2.session import V2Session
 from etcdkit.cli.etcdctl2.table import COMMANDS, GLOBAL_FLAGS, HELP, HELP_FLAG
@@ -76,8 +79,6 @@ def _run_program(words: Sequence[str], environment: Mapping[str, str]) -> None:
 
 
 def _run_group(group: Command, words: Sequence[str], options: ParsedFlags, environment: Mapping[str, str]) -> None:
-    from etcdkit.cli.etcdctl2.help import app_text, group_text
-
     name = f"{PROGRAM} {group.name}"
     page = group_text(name, group.summary, group.children, [HELP_FLAG])
     try:
@@ -108,8 +109,6 @@ def _run_command(command: Command, session: V2Session, as_failure: Callable[[Exc
 
 def _run_help(commands: Sequence[Command], group: str, words: Sequence[str], page: str) -> None:
     """Print the page of the program or group, or of the command in `words`."""
-    from etcdkit.cli.etcdctl2.help import command_text
-
     own_name = f"{group} help" if group else ""  # etcdctl's own page of `help` has no name in it.
     flags = _parse_or_explain(own_name, HELP, words)
     if flags is None:
@@ -127,8 +126,6 @@ def _parse_or_explain(
 
     Global flags behind the arguments go into `options`.
     """
-    from etcdkit.cli.etcdctl2.help import command_text
-
     used = 2 if command.name in VALUE_COMMANDS else 1
     if command.name == "exec-watch" and "--" not in words:
         used = len(words)  # They may all be the program's.
@@ -158,6 +155,4 @@ def _find(commands: Sequence[Command], name: str) -> Command:
 
 
 def _program_page() -> str:
-    from etcdkit.cli.etcdctl2.help import app_text
-
     return app_text(PROGRAM, SUMMARY, [*COMMANDS, HELP], GLOBAL_FLAGS)

@@ -8,21 +8,31 @@ Before a command, the client asks the cluster for its members' URLs (unless `--n
 Upstream: etcdctl/ctlv2/command/util.go.
 """
 
+__lazy_modules__ = [
+    "etcdkit.cli.common.discovery",
+    "etcdkit.cli.common.password",
+    "etcdkit.cli.common.tls",
+    "etcdkit.transport.srv",
+    "ssl",
+]
+
+import ssl
 from collections.abc import Callable, Mapping
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.go.text import UINT64_MAX, to_text
 from etcdkit.base.go.urls import UrlError, parse_url
+from etcdkit.cli.common.discovery import find_endpoints
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import ParsedFlags
+from etcdkit.cli.common.password import ask
+from etcdkit.cli.common.tls import client_context
 from etcdkit.cli.etcdctl2.client import ClientError, ClientV2
 from etcdkit.cli.etcdctl2.exits import BAD_CONNECTION, SERVER_ERROR, error_line, plain_line
 from etcdkit.cli.etcdctl2.members import NO_ENDPOINTS, V2MembersClient
 from etcdkit.cli.etcdctl2.output import print_error
-
-if TYPE_CHECKING:
-    import ssl
+from etcdkit.transport.srv import LookupFailed
 
 VARIABLE_PREFIX: Final = "ETCDCTL_"
 DEFAULT_ENDPOINTS: Final = "http://127.0.0.1:2379,http://127.0.0.1:4001"
@@ -162,9 +172,6 @@ class V2Session:
         domain = self._setting("discovery-srv")
         if not domain:
             return []
-        from etcdkit.cli.common.discovery import find_endpoints
-        from etcdkit.transport.srv import LookupFailed
-
         is_insecure = self._is_insecure_discovery()
         try:
             return find_endpoints(domain, self._variable("discovery-srv-name"), is_insecure=is_insecure)
@@ -176,8 +183,6 @@ class V2Session:
 
     def _make_context(self) -> ssl.SSLContext:
         if self._context is None:
-            from etcdkit.cli.common.tls import client_context
-
             cert, key, authority = self._tls_files()
             self._context = client_context(cert=cert, key=key, authority=authority, verify=True)
         return self._context
@@ -195,8 +200,6 @@ def split_user(text: str, question: str) -> tuple[str, str]:
 
 def ask_password(question: str) -> str:
     """Ask for a password without showing the input."""
-    from etcdkit.cli.common.password import ask
-
     return to_text(ask(question).strip())
 
 

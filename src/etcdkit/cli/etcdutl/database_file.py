@@ -1,5 +1,12 @@
 """Checks of a database file that the user names."""
 
+# `snapshot status` of a snapshot file works without the server's libraries.
+__lazy_modules__ = [
+    "etcdkit.admin.later_requests",
+    "etcdkit.server.datadir.layout",
+    "etcdkit.server.upgrade.old_layout",
+]
+
 import os
 from collections.abc import Callable
 from importlib.util import find_spec
@@ -7,19 +14,18 @@ from pathlib import Path
 
 from etcdkit.admin.advice import check_not_left_behind
 from etcdkit.admin.errors import file_errors, reason_of
+from etcdkit.admin.later_requests import describe_later_requests
 from etcdkit.cli.common.exits import PANICKED, Exit
 from etcdkit.cli.common.lock_wait import wait_unlocked
 from etcdkit.cli.common.output import print_error, safe_message
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.upgrade.old_layout import lock_files
 
 
 def wait_closed(path: str, seconds_max: float | None) -> None:
     """Wait until no member uses this database file or data directory; with None, do not wait."""
     if seconds_max is None:
         return
-    # Imported here: `snapshot status` works without the server's libraries.
-    from etcdkit.server.datadir.layout import DataDir
-    from etcdkit.server.upgrade.old_layout import lock_files
-
     places = lock_files(DataDir(Path(path))) if os.path.isdir(path) else [Path(path)]
     for lock in filter(os.path.isfile, places):
         wait_for_lock(str(lock), seconds_max)
@@ -45,8 +51,5 @@ def warn_of_later_requests(path: str, wal_dir: str = "") -> None:
     names = {os.path.basename(path), os.path.basename(os.path.realpath(path))}
     if "db" not in names or find_spec("lmdb") is None:
         return
-    # Imported here: `snapshot status` needs none of the server's libraries for a snapshot.
-    from etcdkit.admin.later_requests import describe_later_requests
-
     if warning := describe_later_requests(path, wal_dir):
         print_error(f"Warning: {safe_message(warning)}\n")

@@ -4,15 +4,20 @@ It works like etcdctl (`etcdkit.cli.etcdctl.main`), but with cobra's own texts a
 command needs are imported.
 """
 
+__lazy_modules__ = ["etcdkit.cli.common.cobra_usage", "etcdkit.cli.common.completion", "etcdkit.cli.etcdutl.help"]
+
 import os
 import sys
 
 from etcdkit.cli.common.behave_as import read_behavior
+from etcdkit.cli.common.cobra_usage import usage_text
+from etcdkit.cli.common.completion import print_choices
 from etcdkit.cli.common.exits import ERROR, OK, Exit
 from etcdkit.cli.common.flags import FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.common.output import die_of_closed_output, print_error
 from etcdkit.cli.common.session import read_arguments, read_environment
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
+from etcdkit.cli.etcdutl.help import help_text
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.cli.etcdutl.table import GLOBAL_FLAGS, ROOT, ROOT_FLAGS, flags_of
 
@@ -33,8 +38,6 @@ def main() -> int:
 def run(words: list[str]) -> int:
     """Run one command line. Raises Exit for every failure."""
     if words and words[0].startswith("__complete"):
-        from etcdkit.cli.common.completion import print_choices
-
         print_choices(ROOT, lambda path: GLOBAL_FLAGS, words)
         return OK
     try:
@@ -46,12 +49,12 @@ def run(words: list[str]) -> int:
     try:
         flags = FlagSet(flags_of(found.path)).parse(found.words)
         if flags.boolean("help") or not command.module:
-            print(_help(found.path), end="")
+            print(help_text(found.path), end="")
             return OK
         _check_count(command, flags)
         _check_required(command, flags)
     except FlagError as error:
-        print_error(f"Error: {error}\n{_usage(found.path)}\n")
+        print_error(f"Error: {error}\n{usage_text(found.path, GLOBAL_FLAGS)}\n")
         raise Exit(ERROR, str(error)) from None
     command.run(OfflineSession(flags, read_behavior(read_environment())))
     return OK
@@ -67,18 +70,6 @@ def _check_required(command: Command, flags: ParsedFlags) -> None:
     missing = [name for name in sorted(command.required) if not flags.is_given(name)]
     if missing:
         raise FlagError("required flag(s) " + ", ".join(f'"{name}"' for name in missing) + " not set")
-
-
-def _help(path: list[Command]) -> str:
-    from etcdkit.cli.etcdutl.help import help_text
-
-    return help_text(path)
-
-
-def _usage(path: list[Command]) -> str:
-    from etcdkit.cli.common.cobra_usage import usage_text
-
-    return usage_text(path, GLOBAL_FLAGS)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,8 @@
 """Opens the keys of a file, or those that a start would serve from a data directory."""
 
+# A snapshot file does not need the state machine.
+__lazy_modules__ = ["etcdkit.server.repair.log_replay", "etcdkit.server.repair.rescue"]
+
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -11,6 +14,8 @@ from etcdkit.server.datadir.decide import refuse_missing_log
 from etcdkit.server.datadir.inspect import open_reader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database, open_file
+from etcdkit.server.repair.log_replay import changes_database
+from etcdkit.server.repair.rescue import rescue
 from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.storage.bolt.rewrite import Source
 
@@ -23,10 +28,6 @@ def open_keys(path: str, wal_dir: str = "") -> Iterator[Source]:
             yield reader
         warn_of_later_requests(path, wal_dir)  # only now: LMDB must not open a file twice in a process
         return
-    # Imported here: a snapshot file does not need the state machine.
-    from etcdkit.server.repair.log_replay import changes_database
-    from etcdkit.server.repair.rescue import rescue
-
     data_dir = DataDir.from_flags(path, wal_dir)
     facts = inspect(data_dir)
     database = get_database(facts)

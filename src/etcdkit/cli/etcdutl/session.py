@@ -1,12 +1,11 @@
 """The session of one run of etcdutl: the flags that its commands share. It uses no server."""
 
+__lazy_modules__ = ["etcdkit.server.datadir.layout"]
+
 from math import inf
-from typing import TYPE_CHECKING
 
 from etcdkit.cli.common.session import CommandSession
-
-if TYPE_CHECKING:
-    from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.layout import DataDir
 
 
 class OfflineSession(CommandSession):
@@ -21,6 +20,4 @@ class OfflineSession(CommandSession):
 
     def data_dir(self) -> DataDir:
         """Return the member that --data-dir and --wal-dir name."""
-        from etcdkit.server.datadir.layout import DataDir
-
         return DataDir.from_flags(self.flags.string("data-dir"), self.flags.string("wal-dir"))

@@ -5,7 +5,6 @@ import sys
 
 import pytest
 
-from etcdkit.cli.common import discovery
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.session import Session
@@ -73,7 +72,7 @@ def test_a_variable_of_api_2_does_not_lead_to_the_default_endpoint(name):
 
 
 def test_a_domain_without_usable_records_does_not_lead_to_the_default_endpoint(monkeypatch):
-    monkeypatch.setattr(discovery, "find_endpoints", lambda *_, **__: [])
+    monkeypatch.setattr("etcdkit.cli.etcdctl.session.find_endpoints", lambda *_, **__: [])
     with pytest.raises(Exit, match="list no endpoint with TLS"):
         endpoints_of("--discovery-srv=x.test")
 

@@ -175,7 +175,7 @@ def test_a_descriptor_whose_number_is_reused_is_not_read_again(load, ca, folder)
 def test_a_process_asks_for_the_password_once(load, ca, monkeypatch):
     answers = ["secret"]
     monkeypatch.setattr("getpass.getpass", lambda *_, **__: answers.pop())
-    monkeypatch.setattr("etcdkit.cli.common.password.ask", lambda _: answers.pop().encode())
+    monkeypatch.setattr("etcdkit.cli.common.tls.ask", lambda _: answers.pop().encode())
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
     pair = protect(ca.issue("first"), b"secret")
     context = load(ca.cert, pair.cert, pair.key)

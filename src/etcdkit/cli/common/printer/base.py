@@ -3,18 +3,17 @@
 Output is bytes, because keys and values are printed unchanged.
 """
 
-from typing import TYPE_CHECKING, BinaryIO, ClassVar, NoReturn
+__lazy_modules__ = ["etcdkit.pb", "google.protobuf.message"]
+
+from collections.abc import Sequence
+from typing import BinaryIO, ClassVar, NoReturn
+
+from google.protobuf.message import Message
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.go.text import to_bytes
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from google.protobuf.message import Message
-
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb import rpc_pb2 as rpc
 
 
 class EndpointHealth:

@@ -1,10 +1,23 @@
 """Selects the printer for a format; only that printer's module is imported."""
 
+__lazy_modules__ = [
+    "etcdkit.cli.common.printer.fields",
+    "etcdkit.cli.common.printer.json",
+    "etcdkit.cli.common.printer.protobuf",
+    "etcdkit.cli.common.printer.simple",
+    "etcdkit.cli.common.printer.table",
+]
+
 from typing import BinaryIO, Final
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
 from etcdkit.cli.common.printer.base import Printer
+from etcdkit.cli.common.printer.fields import FieldsPrinter
+from etcdkit.cli.common.printer.json import JsonPrinter
+from etcdkit.cli.common.printer.protobuf import ProtobufPrinter
+from etcdkit.cli.common.printer.simple import SimplePrinter
+from etcdkit.cli.common.printer.table import TablePrinter
 
 FORMATS: Final = ("simple", "json", "fields", "table", "protobuf")
 
@@ -20,21 +33,11 @@ def make_printer(name: str, out: BinaryIO, *, hex_wanted: bool, behavior: Behavi
     """Return the printer for the format `name`. Raise Exit if there is none."""
     check_format(name)
     if name == "simple":
-        from etcdkit.cli.common.printer.simple import SimplePrinter
-
         return SimplePrinter(out, hex_wanted=hex_wanted, behavior=behavior)
     if name == "json":
-        from etcdkit.cli.common.printer.json import JsonPrinter
-
         return JsonPrinter(out, hex_wanted=hex_wanted, behavior=behavior)
     if name == "fields":
-        from etcdkit.cli.common.printer.fields import FieldsPrinter
-
         return FieldsPrinter(out, hex_wanted=hex_wanted, behavior=behavior)
     if name == "table":
-        from etcdkit.cli.common.printer.table import TablePrinter
-
         return TablePrinter(out, hex_wanted=hex_wanted, behavior=behavior)
-    from etcdkit.cli.common.printer.protobuf import ProtobufPrinter
-
     return ProtobufPrinter(out, hex_wanted=hex_wanted, behavior=behavior)

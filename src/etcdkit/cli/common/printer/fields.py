@@ -1,16 +1,15 @@
 """The fields format: each field on its own line, as `"Name" : value`; strings are quoted as Go's %q."""
 
+__lazy_modules__ = ["etcdkit.pb"]
+
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from etcdkit.base.go.duration import format_nanoseconds
 from etcdkit.base.go.text import quote, quote_text
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
-
-if TYPE_CHECKING:
-    from etcdkit.pb import kv_pb2 as kv
-    from etcdkit.pb import rpc_pb2 as rpc
-
+from etcdkit.pb import kv_pb2 as kv
+from etcdkit.pb import rpc_pb2 as rpc
 
 PERMISSION_NAMES: Final = ("READ", "WRITE", "READWRITE")
 LEASE_FORMAT: Final = "016x"

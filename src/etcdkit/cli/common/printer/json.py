@@ -6,10 +6,12 @@ Fields have the order and the names of the .proto file. Exceptions, all from Go'
   * before 3.7, `member list --hex` has its own form.
 """
 
+__lazy_modules__ = ["etcdkit.pb"]
+
 from binascii import b2a_base64
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from google.protobuf.message import Message
 
@@ -17,10 +19,8 @@ from etcdkit.base.go.duration import format_nanoseconds
 from etcdkit.base.go.text import json_string, to_text
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
 from etcdkit.cli.common.printer.json_pairs import json_event, json_pair
+from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.fields import is_repeated
-
-if TYPE_CHECKING:
-    from etcdkit.pb import rpc_pb2 as rpc
 
 # The fields that only `Behavior.prints_storage_details` shows.
 _STORAGE_DETAILS: Final = ("storageVersion", "dbSizeQuota", "downgradeInfo", "hash_revision")
@@ -80,8 +80,6 @@ def _operation_answer(message: Message, name: str) -> str:
     if isinstance(value, Message):
         return json_message(value)
     # A nested transaction is stored as bytes.
-    from etcdkit.pb import rpc_pb2 as rpc
-
     return json_message(rpc.TxnResponse.FromString(value))
 
 

@@ -3,11 +3,11 @@
 They come in great numbers, so their fields are not looked up in descriptors.
 """
 
-from binascii import b2a_base64
-from typing import TYPE_CHECKING
+__lazy_modules__ = ["etcdkit.pb"]
 
-if TYPE_CHECKING:
-    from etcdkit.pb import kv_pb2 as kv
+from binascii import b2a_base64
+
+from etcdkit.pb import kv_pb2 as kv
 
 
 def json_pair(pair: kv.KeyValue) -> str:

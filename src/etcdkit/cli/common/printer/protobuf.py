@@ -1,15 +1,13 @@
 """The protobuf format: the serialized response and nothing else. Lease responses are not messages in Go's client: it
 prints only their header, and so does this."""
 
-from typing import TYPE_CHECKING
+__lazy_modules__ = ["etcdkit.pb"]
 
 from google.protobuf.message import Message
 
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
 from etcdkit.cli.common.printer.base import Printer
-
-if TYPE_CHECKING:
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb import rpc_pb2 as rpc
 
 
 class ProtobufPrinter(Printer):

@@ -1,15 +1,15 @@
 """Rows of the simple and table formats, which have the same cells."""
 
+__lazy_modules__ = ["etcdkit.pb"]
+
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.behavior import Behavior
 from etcdkit.base.go.duration import format_nanoseconds
 from etcdkit.base.go.text import human_bytes
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, SnapshotStatus
-
-if TYPE_CHECKING:
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb import rpc_pb2 as rpc
 
 MEMBER_HEADER: Final = ("ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner")
 HEALTH_HEADER: Final = ("endpoint", "health", "took", "error")

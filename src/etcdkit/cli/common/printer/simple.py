@@ -1,8 +1,10 @@
 """The default format: keys and values on separate lines, one sentence for everything else."""
 
+__lazy_modules__ = ["etcdkit.cli.common.printer.rows"]
+
 import sys
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.go.duration import format_nanoseconds
 from etcdkit.base.go.text import hex_bytes, quote_text
@@ -14,13 +16,11 @@ from etcdkit.cli.common.printer.base import (
     SnapshotStatus,
     health_error_line,
 )
+from etcdkit.cli.common.printer.rows import hash_cells, member_row, snapshot_cells, status_cells
 from etcdkit.client.rpc.request import prefix_end
-
-if TYPE_CHECKING:
-    from etcdkit.pb import auth_pb2 as auth
-    from etcdkit.pb import kv_pb2 as kv
-    from etcdkit.pb import rpc_pb2 as rpc
-
+from etcdkit.pb import auth_pb2 as auth
+from etcdkit.pb import kv_pb2 as kv
+from etcdkit.pb import rpc_pb2 as rpc
 
 # Permission types that allow reading, and writing: READ 0, WRITE 1, READWRITE 2.
 READING: Final = (0, 2)
@@ -86,8 +86,6 @@ class SimplePrinter(Printer):
             self.line(lease_hex(lease.ID))
 
     def member_list(self, response: rpc.MemberListResponse) -> None:
-        from etcdkit.cli.common.printer.rows import member_row
-
         self._rows([member_row(member) for member in response.members])
 
     def member_add(self, name: str, peer_urls: str, response: rpc.MemberAddResponse) -> None:
@@ -130,13 +128,9 @@ class SimplePrinter(Printer):
                 sys.stderr.flush()
 
     def endpoint_status(self, found: Sequence[EndpointStatus]) -> None:
-        from etcdkit.cli.common.printer.rows import status_cells
-
         self._rows(status_cells(found, self.behavior)[1])
 
     def endpoint_hash_kv(self, found: Sequence[EndpointHash]) -> None:
-        from etcdkit.cli.common.printer.rows import hash_cells
-
         self._rows(hash_cells(found, self.behavior)[1])
 
     def downgrade(self, verb: str, response: rpc.DowngradeResponse) -> None:
@@ -146,8 +140,6 @@ class SimplePrinter(Printer):
         self.line(f"Leadership transferred from {leader:x} to {target:x}")
 
     def snapshot_status(self, status: SnapshotStatus) -> None:
-        from etcdkit.cli.common.printer.rows import snapshot_cells
-
         self._rows(snapshot_cells(status, self.behavior)[1])
 
     def auth_change(self, text: str, response: object) -> None:

@@ -10,16 +10,16 @@ A cell longer than CELL_COLUMNS_MAX is wrapped between words into lines of simil
 etcd's alarms end with one. etcd 3.7 draws the lines with box-drawing characters, and does not wrap.
 """
 
+__lazy_modules__ = ["etcdkit.pb"]
+
 from collections.abc import Sequence
 from itertools import zip_longest
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.cli.common.printer import rows
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
-
-if TYPE_CHECKING:
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb import rpc_pb2 as rpc
 
 CELL_COLUMNS_MAX: Final = 30
 

@@ -1,7 +1,11 @@
 """etcdctl auth enable | disable | status."""
 
+__lazy_modules__ = ["concurrent.futures", "etcdkit.admin.doctor.probes"]
+
+from concurrent.futures import ThreadPoolExecutor
 from itertools import compress
 
+from etcdkit.admin.doctor.probes import is_peer_port_open
 from etcdkit.base.errors import PermissionDenied, RoleAlreadyExist, RootRoleNotExist, UserEmpty
 from etcdkit.base.go.urls import is_local
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
@@ -34,10 +38,6 @@ def _list_peer_urls(client: RpcClient) -> list[str]:
 
 
 def _warn_of_open_ports(session: Session, peer_urls: list[str]) -> None:
-    from concurrent.futures import ThreadPoolExecutor
-
-    from etcdkit.admin.doctor.probes import is_peer_port_open
-
     with ThreadPoolExecutor(len(peer_urls)) as pool:
         are_open = pool.map(lambda url: is_peer_port_open(url, session.dial_seconds), peer_urls)
     if urls := list(compress(peer_urls, are_open)):

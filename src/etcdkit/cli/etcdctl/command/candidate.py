@@ -10,18 +10,14 @@ before that, for example in an election, are no loss.
 """
 
 import asyncio
-from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.etcdctl.interruption import CLEANUP_SECONDS, Interrupted, Interruption
 from etcdkit.client.aio.lease import RETRY_SECONDS, AsyncLease
 from etcdkit.client.aio.runtime import AsyncFlag
-from etcdkit.client.rpc.queue import SESSION_TTL_SECONDS, Queue, leave_request
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio import AsyncRpcClient
-    from etcdkit.client.rpc.queue import Calls, Place
+from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.rpc.queue import SESSION_TTL_SECONDS, Calls, Place, Queue, leave_request
 
 
 def session_lease(client: AsyncRpcClient, ttl: int = SESSION_TTL_SECONDS) -> AsyncLease:

@@ -4,6 +4,8 @@
 --rolling is our own, and stops at the first failure: admin/rolling_defrag.py.
 """
 
+__lazy_modules__ = ["etcdkit.cli.etcdutl.command.defrag"]
+
 import time
 from contextlib import suppress
 from typing import Final
@@ -16,6 +18,7 @@ from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.advertised import check_reached, choose_voters
 from etcdkit.cli.etcdctl.session import Session
+from etcdkit.cli.etcdutl.command.defrag import defragment
 
 TIMEOUT_NOTE: Final = """\
 A member that has begun to defragment goes on after this timeout; `endpoint status` shows its new size when it is done.
@@ -31,8 +34,6 @@ def run(session: Session) -> None:
         raise Exit(BAD_ARGS, "--min-free and --disarm need --rolling")
     data_dir = session.flags.string("data-dir")
     if data_dir:
-        from etcdkit.cli.etcdutl.command.defrag import defragment
-
         session.print_error("Use `etcdutl defrag` instead. The --data-dir is going to be decomissioned in v3.6.\n\n")
         defragment(data_dir)
     failures = 0

@@ -5,16 +5,14 @@ The keys are those of etcd's package `concurrency`. The value of the leader's ke
 
 import asyncio
 from contextlib import aclosing
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.candidate import Candidate, session_lease
 from etcdkit.cli.etcdctl.interruption import Interrupted, Interruption
+from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.queue import Queue
-
-if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.session import Session
 
 LOST_TEXT: Final = "elect: session expired"
 

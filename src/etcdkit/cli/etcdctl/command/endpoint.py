@@ -1,7 +1,10 @@
 """etcdctl endpoint health | status | hashkv: asks each member separately, even if others fail."""
 
+__lazy_modules__ = ["concurrent.futures"]
+
 import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from typing import Final, NamedTuple
 
 from etcdkit.base.errors import EtcdError, PermissionDenied
@@ -103,8 +106,6 @@ def _check_all(session: Session, targets: Sequence[AskedUrl]) -> list[_Check]:
     """Check all URLs at the same time; return the results in the order of arrival."""
     if len(targets) == 1:
         return [_check(session, targets[0])]
-    from concurrent.futures import ThreadPoolExecutor, as_completed
-
     session.ask_secrets()  # Only the main thread can ask.
     with ThreadPoolExecutor(max_workers=max(len(targets), 1)) as pool:
         return [done.result() for done in as_completed([pool.submit(_check, session, each) for each in targets])]

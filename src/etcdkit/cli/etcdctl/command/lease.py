@@ -5,9 +5,13 @@ then prints that the lease has expired, and exits with code 0; the cause goes to
 come within --command-timeout, or --dial-timeout plus 1 s if that is longer.
 """
 
+# The short commands need no threads.
+__lazy_modules__ = ["etcdkit.cli.etcdctl.command.keep_alive"]
+
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go.text import GoError, parse_int
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit
+from etcdkit.cli.etcdctl.command.keep_alive import keep_alive
 from etcdkit.cli.etcdctl.session import Session
 
 
@@ -72,8 +76,6 @@ def run_keep_alive(session: Session) -> None:
             printer.lease_keep_alive(client.lease.keep_alive_once(lease_id))
             printer.flush()
             return
-        from etcdkit.cli.etcdctl.command.keep_alive import keep_alive  # the short commands need no threads
-
         keep_alive(session, lease_id)
     except EtcdError as error:
         raise Exit(BAD_CONNECTION, str(error)) from None

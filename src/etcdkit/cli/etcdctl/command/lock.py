@@ -5,11 +5,13 @@ Unlike upstream, it stops the command if the lock is lost: the next holder may b
 etcdctl is killed (guardian.py), and for the children of a command that a signal has ended.
 """
 
+__lazy_modules__ = ["etcdkit.cli.etcdctl.guardian"]
+
 import asyncio
 import sys
 import threading
 from contextlib import AbstractContextManager, closing, nullcontext
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go.text import to_text
@@ -17,14 +19,11 @@ from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.inherited import inherited_variables
 from etcdkit.cli.etcdctl.child import ChildError, check_exit_code
 from etcdkit.cli.etcdctl.command.candidate import Candidate, session_lease
+from etcdkit.cli.etcdctl.guardian import Guardian
 from etcdkit.cli.etcdctl.process_tree import ProcessTree
+from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.aio.runtime import AsyncFlag
-from etcdkit.client.rpc.queue import LOCK_LOST_TEXT, SESSION_TTL_SECONDS
-
-if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.guardian import Guardian
-    from etcdkit.cli.etcdctl.session import Session
-    from etcdkit.client.rpc.queue import Place
+from etcdkit.client.rpc.queue import LOCK_LOST_TEXT, SESSION_TTL_SECONDS, Place
 
 LOST_TEXT: Final = "the lock was lost while the command ran"
 
@@ -42,8 +41,6 @@ def _prepare_command() -> AbstractContextManager[Guardian | ProcessTree]:
     if sys.platform == "win32":  # It cannot fork.
         return nullcontext(ProcessTree())
     else:
-        from etcdkit.cli.etcdctl.guardian import Guardian
-
         return closing(Guardian())
 
 

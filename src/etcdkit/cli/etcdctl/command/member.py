@@ -1,9 +1,12 @@
 """etcdctl member add | remove | update | promote | list."""
 
+__lazy_modules__ = ["etcdkit.base.go.urls"]
+
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go.text import SPACES, GoError, join_escapes, parse_uint
+from etcdkit.base.go.urls import UrlError, check_url
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.get import is_serializable
 from etcdkit.cli.etcdctl.session import Session
@@ -91,9 +94,6 @@ def fetch_member_list(session: Session) -> MemberListResponse:
 
 def _check_urls(urls: list[str]) -> None:
     """Refuse invalid peer URLs without a request."""
-    # Imported here because only two commands need it.
-    from etcdkit.base.go.urls import UrlError, check_url
-
     try:
         for url in urls:
             check_url(url.strip(SPACES))

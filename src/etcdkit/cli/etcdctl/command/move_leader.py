@@ -1,13 +1,9 @@
 """etcdctl move-leader: transfers the leadership to another member. The leader must be among the endpoints."""
 
-from typing import TYPE_CHECKING
-
 from etcdkit.base.go.text import GoError, parse_uint
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.rpc.client import RpcClient
 
 
 def run(session: Session) -> None:

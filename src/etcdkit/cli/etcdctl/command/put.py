@@ -1,5 +1,7 @@
 """etcdctl put: writes a key. The value comes from the command line or from standard input."""
 
+__lazy_modules__ = ["etcdkit.client.sync.expiring"]
+
 import sys
 from collections.abc import Callable
 from typing import Final
@@ -10,6 +12,7 @@ from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.method import KV_PUT
 from etcdkit.client.rpc.request import put_request
+from etcdkit.client.sync.expiring import OwnLease
 from etcdkit.pb import rpc_pb2 as rpc
 
 _NO_VALUE_TEXT: Final = "put command needs 1 argument and input from stdin or 2 arguments"
@@ -22,8 +25,6 @@ def run(session: Session) -> None:
         if ttl is None:
             response = client.call(KV_PUT, request)
         else:
-            from etcdkit.client.sync.expiring import OwnLease
-
             with OwnLease(client.call, request, ttl):
                 response = client.call(KV_PUT, request)
     session.printer().put(response)

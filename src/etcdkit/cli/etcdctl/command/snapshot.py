@@ -9,6 +9,8 @@ With one of the flags BACKUP_FLAGS, `save` fills a folder instead.
 the wait for a connection, not the download.
 """
 
+__lazy_modules__ = ["etcdkit.admin.backup.save", "etcdkit.admin.backup.saver", "etcdkit.admin.backup.v2_keys"]
+
 import os
 import signal
 import sys
@@ -16,6 +18,9 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.admin.backup.download import download
+from etcdkit.admin.backup.save import save_archives
+from etcdkit.admin.backup.saver import BackupSettings
+from etcdkit.admin.backup.v2_keys import find_missing_v2
 from etcdkit.admin.errors import reason_of
 from etcdkit.base.disk.files import sync_name
 from etcdkit.cli.common.admin_log import PrintedLog
@@ -55,19 +60,15 @@ def run_save(session: Session) -> None:
     print(f"Snapshot saved at {path}")
     if version and session.behavior.prints_storage_details:
         print(f"Server version {version}")
-    if not session.flags.boolean("allow-missing-v2"):
-        from etcdkit.admin.backup.v2_keys import find_missing_v2
-
-        if missing := find_missing_v2(session, endpoints[0], Path(path), "its snapshot"):
-            if missing.is_certain:
-                raise Exit(ERROR, missing.text)
-            session.warn(missing.text)
+    if session.flags.boolean("allow-missing-v2"):
+        return
+    if missing := find_missing_v2(session, endpoints[0], Path(path), "its snapshot"):
+        if missing.is_certain:
+            raise Exit(ERROR, missing.text)
+        session.warn(missing.text)
 
 
 def _save_into_folder(session: Session) -> None:
-    from etcdkit.admin.backup.save import save_archives
-    from etcdkit.admin.backup.saver import BackupSettings
-
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "snapshot save expects one argument, with --every, --keep or --incremental a directory")
     settings = session.read_settings(BackupSettings)

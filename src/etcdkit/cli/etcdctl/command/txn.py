@@ -15,7 +15,7 @@ import sys
 from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.disk.files import NotUtf8Error
@@ -29,10 +29,8 @@ from etcdkit.cli.etcdctl.command.lines import has_open_quote, split_line
 from etcdkit.cli.etcdctl.command.put import parse_put
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import DEL_FLAGS, GET_FLAGS, PUT_FLAGS
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.request import Operation
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.client.rpc.request import Operation
+from etcdkit.pb import rpc_pb2 as rpc
 
 # Of the input behind the third part. Empty lines may go on for ever there.
 REST_BYTES_MAX: Final = 1024 * 1024

@@ -8,7 +8,7 @@ With --interactive such lines (beginning with `watch`) and `progress` are read f
 `watch_interactive`.
 """
 
-from typing import TYPE_CHECKING
+__lazy_modules__ = ["etcdkit.cli.etcdctl.command.watch_interactive"]
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import INTERRUPTED, Exit
@@ -18,17 +18,14 @@ from etcdkit.cli.etcdctl.command.watch_command import (
     parse_watch,
     print_watch,
 )
-
-if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.session import Session
+from etcdkit.cli.etcdctl.command.watch_interactive import run_interactive
+from etcdkit.cli.etcdctl.session import Session
 
 
 def run(session: Session) -> None:
     session.own_variables = (KEY_VARIABLE, RANGE_END_VARIABLE)
     session.is_endless = True
     if session.flags.boolean("interactive"):
-        from etcdkit.cli.etcdctl.command.watch_interactive import run_interactive
-
         run_interactive(session)
         return
     watch = parse_watch(session.flags, session.environment)

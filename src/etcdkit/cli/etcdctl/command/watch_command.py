@@ -1,19 +1,20 @@
 """One watch of `etcdctl watch`: what its words ask for, and what is printed and run for its events."""
 
+__lazy_modules__ = ["etcdkit.cli.etcdctl.child"]
+
 import sys
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.go.text import quote, quote_text, to_bytes
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.inherited import inherited_variables
+from etcdkit.cli.etcdctl.child import ChildError, run_child
+from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.core.watch_cancel import cancel_text
 from etcdkit.client.rpc.request import watch_request
-
-if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.session import Session
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb import rpc_pb2 as rpc
 
 KEY_VARIABLE: Final = "ETCDCTL_WATCH_KEY"
 RANGE_END_VARIABLE: Final = "ETCDCTL_WATCH_RANGE_END"
@@ -91,8 +92,6 @@ def is_progress(response: rpc.WatchResponse) -> bool:
 def _run_command(
     session: Session, revision: int, is_put: bool, key: bytes, value: bytes, command: Sequence[str]
 ) -> None:
-    from etcdkit.cli.etcdctl.child import ChildError, run_child
-
     environment = {
         **inherited_variables(session.environment, session.behavior),
         "ETCD_WATCH_REVISION": str(revision),

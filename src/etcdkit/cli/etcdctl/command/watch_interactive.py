@@ -11,7 +11,7 @@ while it waits for a line.
 import asyncio
 import sys
 import threading
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import BAD_ARGS, INTERRUPTED, INVALID_INPUT, Exit
@@ -23,12 +23,10 @@ from etcdkit.cli.etcdctl.command.watch_command import (
     parse_watch,
     print_watch,
 )
+from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import WATCH_FLAGS
-
-if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.session import Session
-    from etcdkit.client.rpc.aio import AsyncRpcClient
-    from etcdkit.client.rpc.aio_watch import AsyncWatcher
+from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.rpc.aio_watch import AsyncWatcher
 
 _LINE_FLAGS: Final = FlagSet(WATCH_FLAGS)
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from google.protobuf.message import Message
 
@@ -21,18 +21,16 @@ from etcdkit.api.dashboard.calls import ANSWER_SECONDS_DEFAULT, LoginNeedsQuorum
 from etcdkit.api.dashboard.fields import INT64_MAX
 from etcdkit.api.dashboard.member_route import MemberAddress, MemberRoute
 from etcdkit.base.errors import UNAVAILABLE, AuthError, EtcdError, FutureRev
+from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.core.failure import MEMBER_FAULTS, Failure, classify, explain
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.aio_caller import call_metadata
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.method import Method
 from etcdkit.client.writes import is_write
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity, are_metrics_of
-
-if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.session import Session
-    from etcdkit.client.rpc.aio import AsyncRpcClient
 
 LOOK_SECONDS_MAX: Final = 2.0
 # A call that takes longer is a reason to look whether its member still answers.

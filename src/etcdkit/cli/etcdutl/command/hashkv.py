@@ -5,6 +5,8 @@ Members that hold the same keys have the same hash: `etcdctl endpoint hashkv` pr
 Upstream: etcdutl/etcdutl/hashkv_command.go of 3.6, where this command is new.
 """
 
+__lazy_modules__ = ["etcdkit.cli.common.printer.table"]
+
 import sys
 from typing import Final
 
@@ -12,6 +14,7 @@ from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.printer.choice import check_format
+from etcdkit.cli.common.printer.table import table_lines
 from etcdkit.cli.etcdutl.database_file import check_exists, wait_closed
 from etcdkit.cli.etcdutl.served_keys import open_keys
 from etcdkit.cli.etcdutl.session import OfflineSession
@@ -52,7 +55,5 @@ def lines_of(found: KvHash, format_: str, behavior: Behavior = V3_5) -> list[str
     if format_ == "fields":
         return [f'"{name.capitalize()}" : {cell}' for name, cell in zip(HEADER, cells, strict=True)]
     if format_ == "table":
-        from etcdkit.cli.common.printer.table import table_lines
-
         return list(table_lines(HEADER, [cells], behavior))
     return [", ".join(cells)]

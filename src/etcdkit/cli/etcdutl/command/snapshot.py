@@ -1,20 +1,29 @@
 """etcdutl snapshot restore | status; `etcdctl snapshot` uses them, too."""
 
+__lazy_modules__ = [
+    "etcdkit.admin",
+    "etcdkit.admin.point_in_time",
+    "etcdkit.cli.common.admin_log",
+    "etcdkit.cli.common.snapshot_file",
+    "etcdkit.cli.etcdutl.offline_save",
+]
+
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+from etcdkit.admin import restoration
 from etcdkit.admin.errors import file_errors
+from etcdkit.admin.point_in_time import PointInTime
+from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, Exit, command_text
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.session import CommandSession
+from etcdkit.cli.common.snapshot_file import snapshot_status
 from etcdkit.cli.etcdutl.database_file import check_exists, warn_of_later_requests
+from etcdkit.cli.etcdutl.offline_save import save
 from etcdkit.cli.etcdutl.session import OfflineSession
-
-if TYPE_CHECKING:
-    from etcdkit.admin.point_in_time import PointInTime
 
 
 def run_save(session: OfflineSession) -> None:
@@ -23,8 +32,6 @@ def run_save(session: OfflineSession) -> None:
         raise Exit(BAD_ARGS, "In order to download snapshot use: `etcdctl snapshot save ...`")
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "snapshot save expects one argument")
-    from etcdkit.cli.etcdutl.offline_save import save
-
     target = Path(session.words[0])
     apply_uncertain, accept_loss = session.flags.boolean("apply-uncertain"), session.flags.boolean("accept-loss")
     with file_errors(target):
@@ -35,8 +42,6 @@ def run_save(session: OfflineSession) -> None:
 def run_status(session: CommandSession) -> None:
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "snapshot status requires exactly one argument")
-    from etcdkit.cli.common.snapshot_file import snapshot_status
-
     printer = session.printer()
     check_exists(session.words[0])
     printer.snapshot_status(snapshot_status(session.words[0], session.behavior))
@@ -48,9 +53,6 @@ def run_restore(session: CommandSession) -> None:
     flags = session.flags
     if len(flags.arguments) != 1:
         raise Exit(BAD_ARGS, "snapshot restore requires exactly one argument")
-    from etcdkit.admin import restoration
-    from etcdkit.cli.common.admin_log import PrintedLog
-
     if flags.is_given("mark-compacted") and flags.boolean("mark-compacted") != bool(flags.integer("bump-revision")):
         raise Exit(BAD_ARGS, "--mark-compacted required if --revision-bump > 0")
     settings = session.read_settings(restoration.RestoreSettings)
@@ -62,8 +64,6 @@ def run_restore(session: CommandSession) -> None:
 
 
 def _read_point(flags: ParsedFlags) -> PointInTime:
-    from etcdkit.admin.point_in_time import PointInTime
-
     if flags.is_given("at") and flags.is_given("revision"):
         raise Exit(BAD_ARGS, "--at and --revision cannot be set at the same time, choose one")
     at = parse_time(flags.string("at")) if flags.is_given("at") else None

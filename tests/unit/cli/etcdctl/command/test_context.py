@@ -11,7 +11,6 @@ import pytest
 
 from etcdkit import Client
 from etcdkit.admin.doctor.facts import ClusterFacts
-from etcdkit.cli.common import discovery
 from etcdkit.cli.common.completion import find_choices
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import FlagSet
@@ -100,7 +99,7 @@ def test_an_empty_domain_does_not_lead_to_the_default_endpoint(name):
 
 def test_servers_come_from_the_flags_or_from_the_context(monkeypatch):
     listed = {"x.test": ["https://x:1"], "y.test": ["https://y:1"]}
-    monkeypatch.setattr(discovery, "find_endpoints", lambda domain, *_, **__: listed[domain])
+    monkeypatch.setattr("etcdkit.cli.etcdctl.session.find_endpoints", lambda domain, *_, **__: listed[domain])
 
     assert settled("--context=dns").endpoints == ["https://x:1"]
     assert chosen_endpoints(settled("--context=prod -d y.test")) == ["https://y:1"]
