@@ -78,7 +78,7 @@ class Build:
     flags: Sequence[str] = ()
 
 
-Program = Contender | Build
+type Program = Contender | Build
 
 
 def check_executable(path: Path) -> None:

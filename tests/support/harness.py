@@ -67,7 +67,7 @@ class ForkedEtcd(Process):
 
 
 # Starts a command, with a log, through the launcher of another release or environment.
-Fork = Callable[[Sequence[str], Path], ForkedEtcd]
+type Fork = Callable[[Sequence[str], Path], ForkedEtcd]
 
 
 class EtcdProcess:

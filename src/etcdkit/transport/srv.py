@@ -18,7 +18,7 @@ RESOLV_CONF: Final = Path("/etc/resolv.conf")
 # For a resolv.conf that names none, as in Go.
 NAME_SERVERS_DEFAULT: Final = ("127.0.0.1", "::1")
 
-Address = tuple[str, int]
+type Address = tuple[str, int]
 
 
 class SrvTarget(NamedTuple):

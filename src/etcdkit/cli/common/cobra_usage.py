@@ -7,7 +7,7 @@ from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, STRINGS, UINT,
 from etcdkit.cli.common.tree import Command
 
 NAME_COLUMNS_MIN: Final = 11
-TYPE_NAMES: Final = {kind: f" {kind}" for kind in (STRING, STRINGS, INT, UINT, DURATION)}
+TYPE_NAMES: Final = frozendict({kind: f" {kind}" for kind in (STRING, STRINGS, INT, UINT, DURATION)})
 
 
 def usage_text(path: list[Command], global_flags: Sequence[CommandFlag] = ()) -> str:

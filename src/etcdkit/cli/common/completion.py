@@ -33,9 +33,9 @@ NO_FILE_NAMES: Final = ":4"
 _NAMES: Final = {FILE_NAMES: "ShellCompDirectiveDefault", NO_FILE_NAMES: "ShellCompDirectiveNoFileComp"}
 
 # Words with their descriptions.
-Choices = list[tuple[str, str]]
+type Choices = list[tuple[str, str]]
 # Returns the flags that a command (the last of the path) has from its groups and from the program.
-InheritedFlags = Callable[[list[Command]], Sequence[CommandFlag]]
+type InheritedFlags = Callable[[list[Command]], Sequence[CommandFlag]]
 
 
 def print_choices(root: Command, inherited_flags: InheritedFlags, words: Sequence[str]) -> None:

@@ -28,7 +28,7 @@ DURATION: Final = "duration"
 STRINGS: Final = "strings"
 
 # The Python type of a flag's value; durations are in nanoseconds.
-FlagValue = bool | str | int | list[str]
+type FlagValue = bool | str | int | list[str]
 
 
 class FlagError(Exception):

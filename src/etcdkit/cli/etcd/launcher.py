@@ -63,8 +63,8 @@ class Launcher:
         # The connection breaks if the tests are killed before they have read an answer.
         with contextlib.suppress(ConnectionError), self._control.makefile("r") as requests:
             for line in requests:
-                answer = self._handle(json.loads(line))
-                self._control.sendall(json.dumps(answer).encode() + b"\n")
+                response = self._handle(json.loads(line))
+                self._control.sendall(json.dumps(response).encode() + b"\n")
         for pid in list(self._codes):
             self._signal(pid, signal.SIGKILL)
 

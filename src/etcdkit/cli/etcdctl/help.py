@@ -23,18 +23,20 @@ INTRODUCTION: Final = (
     "  etcdctl --context=staging member list",
     "  etcdctl help context",
 )
-GROUPS: Final = {
-    "Keys": ("put", "get", "del", "ls", "txn", "watch", "history"),
-    "Leases, locks and elections": ("lease", "lock", "elect"),
-    "Job queues": ("queue",),
-    "Copying keys": ("export", "import", "make-mirror"),
-    "Members": ("member", "endpoint", "move-leader"),
-    "Maintenance": ("alarm", "compaction", "defrag", "downgrade"),
-    "Backups": ("snapshot",),
-    "Access": ("auth", "user", "role"),
-    "Diagnosis": ("doctor", "dashboard", "top", "usage", "check"),
-    "This program": ("help", "options", "context", "completion", "version"),
-}
+GROUPS: Final = frozendict(
+    {
+        "Keys": ("put", "get", "del", "ls", "txn", "watch", "history"),
+        "Leases, locks and elections": ("lease", "lock", "elect"),
+        "Job queues": ("queue",),
+        "Copying keys": ("export", "import", "make-mirror"),
+        "Members": ("member", "endpoint", "move-leader"),
+        "Maintenance": ("alarm", "compaction", "defrag", "downgrade"),
+        "Backups": ("snapshot",),
+        "Access": ("auth", "user", "role"),
+        "Diagnosis": ("doctor", "dashboard", "top", "usage", "check"),
+        "This program": ("help", "options", "context", "completion", "version"),
+    }
+)
 
 
 def run(session: CommandSession) -> None:

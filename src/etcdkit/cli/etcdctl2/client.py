@@ -124,12 +124,12 @@ class ClientV2:
             message = HttpMessage("GET", url.path.rstrip("/") + HEALTH_PATH)
             limits = Limits(head=now + seconds, whole=now + seconds, dial=now + self._dial_seconds)
             try:
-                answer = exchange(url, message, limits=limits, tls=self._tls)
+                response = exchange(url, message, limits=limits, tls=self._tls)
             except TimeoutError:
                 return EtcdError(f"no answer in time from {url.host}")
             except NoResponse:
                 continue
-            return NoLeader() if NO_LEADER_REASON in answer.body else None
+            return NoLeader() if NO_LEADER_REASON in response.body else None
         return None
 
     def ask(self, request: V2ClientRequest, until: float = inf, *, is_sent_once: bool = False) -> HttpAnswer:
@@ -149,7 +149,7 @@ class ClientV2:
         for distance in range(len(self.endpoints)):
             at = (self._first + distance) % len(self.endpoints)
             try:
-                answer = self._ask_member(self.endpoints[at], request, until)
+                response = self._ask_member(self.endpoints[at], request, until)
             except CommandTimedOut:
                 raise
             except ClientError as error:
@@ -159,19 +159,19 @@ class ClientV2:
                     raise
                 continue
             self._first = at
-            return answer
+            return response
         raise ClusterUnavailable(errors)
 
     def _ask_member(self, endpoint: str, request: V2ClientRequest, until: float) -> HttpAnswer:
         try:
-            answer = self._follow(endpoint, request, until)
+            response = self._follow(endpoint, request, until)
         except NoResponse as error:
             raise ClientError(str(error), is_connection=error.is_connection) from None
-        if answer.status // 100 != 5:
-            return answer
-        if answer.status in (500, 503):
+        if response.status // 100 != 5:
+            return response
+        if response.status in (500, 503):
             raise ClientError(f"client: etcd member {endpoint} has no leader")
-        raise ClientError(f"client: etcd member {endpoint} returns server error [{_phrase(answer.status)}]")
+        raise ClientError(f"client: etcd member {endpoint} returns server error [{_phrase(response.status)}]")
 
     def _follow(self, endpoint: str, request: V2ClientRequest, until: float) -> HttpAnswer:
         """Return the answer after following all redirects."""
@@ -180,10 +180,10 @@ class ClientV2:
         if request.query:
             path += "?" + urlencode({name: to_bytes(value) for name, value in sorted(request.query.items())})
         for _ in range(REDIRECTIONS_MAX + 1):
-            answer = self._send(endpoint, target, path, request, until)
-            if answer.status // 100 != 3:
-                return answer
-            location = answer.headers.get("location", "")
+            response = self._send(endpoint, target, path, request, until)
+            if response.status // 100 != 3:
+                return response
+            location = response.headers.get("location", "")
             if not location:
                 raise ClientError("location header not set")
             try:

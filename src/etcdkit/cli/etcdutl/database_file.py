@@ -26,8 +26,8 @@ def wait_closed(path: str, seconds_max: float | None) -> None:
     """Wait until no member uses this database file or data directory; with None, do not wait."""
     if seconds_max is None:
         return
-    places = lock_files(DataDir(Path(path))) if os.path.isdir(path) else [Path(path)]
-    for lock in filter(os.path.isfile, places):
+    locks = lock_files(DataDir(Path(path))) if os.path.isdir(path) else [Path(path)]
+    for lock in filter(os.path.isfile, locks):
         wait_for_lock(str(lock), seconds_max)
 
 

@@ -31,27 +31,31 @@ _DISCOVERY_CLIENT: Final = ("endpoints", "request-timeout", "dial-timeout", "kee
 _DISCOVERY_SECURE: Final = ("cert", "key", "cacert", "insecure-transport", "insecure-skip-tls-verify")
 
 # The flag of each key, by map. In the maps for TLS, the flag's own name works, too.
-MAPS: Final[dict[str, dict[str, str]]] = {
-    "client-transport-security": _CLIENT | {name: name for name in _CLIENT.values()},
-    "peer-transport-security": _PEER | {name: name for name in _PEER.values()},
-    "socket-options": {"reuse-port": "socket-reuse-port", "reuse-address": "socket-reuse-address"},
-    "discovery-config": {"token": "discovery-token"},
-    "discovery-config.client": {key: f"discovery-{key}" for key in _DISCOVERY_CLIENT},
-    "discovery-config.client.secure": {key: f"discovery-{key}" for key in _DISCOVERY_SECURE},
-    "discovery-config.client.auth": {"username": "discovery-user", "password": "discovery-password"},
-    # Go's decoder also fills fields that have no JSON name. With Go's etcd, only that gives a file a revocation list.
-    "clienttlsinfo": {"crlfile": "client-crl-file"},
-    "peertlsinfo": {"crlfile": "peer-crl-file"},
-}
+MAPS: Final[frozendict[str, dict[str, str]]] = frozendict(
+    {
+        "client-transport-security": _CLIENT | {name: name for name in _CLIENT.values()},
+        "peer-transport-security": _PEER | {name: name for name in _PEER.values()},
+        "socket-options": {"reuse-port": "socket-reuse-port", "reuse-address": "socket-reuse-address"},
+        "discovery-config": {"token": "discovery-token"},
+        "discovery-config.client": {key: f"discovery-{key}" for key in _DISCOVERY_CLIENT},
+        "discovery-config.client.secure": {key: f"discovery-{key}" for key in _DISCOVERY_SECURE},
+        "discovery-config.client.auth": {"username": "discovery-user", "password": "discovery-password"},
+        # Go's decoder also fills fields that have no JSON name. Only that gives upstream's file a revocation list.
+        "clienttlsinfo": {"crlfile": "client-crl-file"},
+        "peertlsinfo": {"crlfile": "peer-crl-file"},
+    }
+)
 
-KEYS: Final[dict[str, ServerFlag]] = {
-    **{flag.name: flag for flag in setting_flags()},
-    **{flag.key: flag for flag in setting_flags() if flag.key not in ("", NO_KEY)},
-    **{f"{path}.{key}": (BY_NAME | FILE_ONLY)[name] for path, keys in MAPS.items() for key, name in keys.items()},
-    # As 3.6, both names of a flag are refused together. That must not apply to names that Go's etcd does not read.
-    f"peer-{_SKIP_SAN}": BY_NAME[_PEER[_SKIP_SAN]],
-    "experimental-snapshot-catchup-entries": BY_NAME["snapshot-catchup-entries"],
-}
+KEYS: Final[frozendict[str, ServerFlag]] = frozendict(
+    {
+        **{flag.name: flag for flag in setting_flags()},
+        **{flag.key: flag for flag in setting_flags() if flag.key not in ("", NO_KEY)},
+        **{f"{path}.{key}": (BY_NAME | FILE_ONLY)[name] for path, keys in MAPS.items() for key, name in keys.items()},
+        # As 3.6, both names of a flag are refused together. That must not apply to names that Go's etcd does not read.
+        f"peer-{_SKIP_SAN}": BY_NAME[_PEER[_SKIP_SAN]],
+        "experimental-snapshot-catchup-entries": BY_NAME["snapshot-catchup-entries"],
+    }
+)
 
 # Beginnings of the other keys that Go's etcd reads. They stop the start.
 UNSUPPORTED: Final = (
@@ -112,7 +116,10 @@ def _is_other_version(name: str, known: str) -> bool:
 
 
 def _is_spelling_of(key: str, known: str, flag_name: str = "") -> bool:
-    """Return whether words of the known key are only left out or mistyped. Another word has another meaning."""
+    """Return whether words of the known key are only left out or mistyped. Another word has another meaning.
+
+    difflib alone would advise `enable-dashboard` for `disable-dashboard`, and `peer-crl-file` for `peer-ca-file`.
+    """
     extra, missing = _split(key)[1], ""
     for word in known.rpartition(".")[2].split("-"):
         if word in extra:

@@ -47,7 +47,7 @@ def _pieces(message: Message, hidden: Sequence[str], hex_ids: bool) -> Iterator[
         if number:
             yield ","
         if name == "ResponseOp":
-            yield f'"Response":{{"{field.name}":{_operation_answer(message, field.name)}}}'
+            yield f'"Response":{{"{field.name}":{_operation_response(message, field.name)}}}'
         elif is_repeated(field):
             yield f'"{field.name}":'
             yield from _list_pieces(value, _text if name in _TEXTS else _choose_writer(field, hex_ids))
@@ -75,7 +75,7 @@ def _is_set(message: Message, field: Any) -> bool:
     return bool(getattr(message, field.name))
 
 
-def _operation_answer(message: Message, name: str) -> str:
+def _operation_response(message: Message, name: str) -> str:
     value = getattr(message, name)
     if isinstance(value, Message):
         return json_message(value)

@@ -45,7 +45,7 @@ STATUS_DETAILS: Final = (
 )
 
 # The header and the rows.
-Cells = tuple[list[str], list[list[str]]]
+type Cells = tuple[list[str], list[list[str]]]
 
 
 def status_cells(found: Sequence[EndpointStatus], behavior: Behavior) -> Cells:

@@ -35,19 +35,19 @@ def choose_voters(session: Session, reason: str) -> list[AskedUrl]:
     return [target for target in targets if not target.is_learner]
 
 
-def check_reached(answers: Sequence[tuple[AskedUrl, int]]) -> None:
+def check_reached(responders: Sequence[tuple[AskedUrl, int]]) -> None:
     """Raise Exit if a member is missing among those that have answered. Each target comes with the ID in its answer."""
-    reached = {member_id for _, member_id in answers}
-    for target, member_id in answers:
+    reached = {member_id for _, member_id in responders}
+    for target, member_id in responders:
         if absence := describe_absence(target, member_id, reached):
             raise Exit(ERROR, absence)
 
 
-def describe_absence(target: AskedUrl, answered_id: int, reached_ids: Collection[int]) -> str:
+def describe_absence(target: AskedUrl, responder_id: int, reached_ids: Collection[int]) -> str:
     """Return the error if another member has answered for one that was reached nowhere; otherwise empty."""
-    if not (target.member_id and answered_id) or target.member_id in reached_ids:
+    if not (target.member_id and responder_id) or target.member_id in reached_ids:
         return ""
     return (
-        f"member {answered_id:x} answered in place of member {target.member_id:x}, which is down or has another "
+        f"member {responder_id:x} answered in place of member {target.member_id:x}, which is down or has another "
         "address: pass each member's own address in --endpoints, without --cluster"
     )

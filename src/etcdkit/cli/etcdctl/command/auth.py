@@ -70,8 +70,8 @@ def run_disable(session: Session) -> None:
 
 def run_status(session: Session) -> None:
     _check_no_arguments(session, "status")
-    answer = session.client().call(method.AUTH_STATUS, rpc.AuthStatusRequest())
-    session.printer().auth_status(answer)
+    response = session.client().call(method.AUTH_STATUS, rpc.AuthStatusRequest())
+    session.printer().auth_status(response)
 
 
 def _check_no_arguments(session: Session, name: str) -> None:

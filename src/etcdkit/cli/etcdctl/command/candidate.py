@@ -1,9 +1,9 @@
 """A candidate for a lock or a leadership: this process in a queue, with a lease that is renewed in the background.
 
-    take_turn    puts a key into the queue, and waits until it is the first
-    hold_turn    waits for a signal, then deletes the key
+    acquire  puts a key into the queue, and waits until it is the first
+    hold     waits for a signal, then deletes the key
 
-A signal during `take_turn` deletes the key, too, and ends the command with an error.
+A signal during `acquire` deletes the key, too, and ends the command with an error.
 
 A turn is lost when its key is gone, or when the last acknowledged renewal of its lease has run out. Calls that fail
 before that, for example in an election, are no loss.
@@ -37,8 +37,8 @@ class Candidate:
     def is_lost(self) -> bool:
         return self._lease.lost.is_set()
 
-    async def take_turn(self, value: bytes = b"", *, lost_text: str) -> Place:
-        """Wait for the turn. Raise Exit with `lost_text` if the lease was lost meanwhile."""
+    async def acquire(self, value: bytes = b"", *, lost_text: str) -> Place:
+        """Wait until its key is the first. Raise Exit with `lost_text` if the lease was lost meanwhile."""
         async with self._signals.stops_block():
             place = await self.queue.enter(self._lease.id, value)
             header = await self.queue.wait_turn(place)
@@ -47,18 +47,18 @@ class Candidate:
         place.header = header
         return place
 
-    async def hold_turn(self, place: Place, *, lost_text: str) -> None:
-        """Wait for a signal, then end the turn. Raise Exit with `lost_text` if it is lost before."""
+    async def hold(self, place: Place, *, lost_text: str) -> None:
+        """Wait for a signal, then delete the key. Raise Exit with `lost_text` if the key is lost before."""
         try:
             async with self._signals.stops_block():
-                await self.guard_turn(place, until=AsyncFlag())
+                await self.guard(place, until=AsyncFlag())
         except Interrupted:
-            await self.end_turn(place)
+            await self.release(place)
         else:
             raise Exit(ERROR, lost_text)
 
-    async def guard_turn(self, place: Place, *, until: AsyncFlag) -> None:
-        """Return when the turn is lost, or the flag is set."""
+    async def guard(self, place: Place, *, until: AsyncFlag) -> None:
+        """Return when the key is lost, or the flag is set."""
         async with asyncio.TaskGroup() as group:
             waits = (self._lease.lost.wait(), until.wait(), self._watch_key(place))
             tasks = [group.create_task(each) for each in waits]
@@ -66,7 +66,7 @@ class Candidate:
             for task in tasks:
                 task.cancel()
 
-    async def end_turn(self, place: Place) -> bool:
+    async def release(self, place: Place) -> bool:
         """Delete the key; return whether it was still there. Raise EtcdError."""
         try:
             async with asyncio.timeout(CLEANUP_SECONDS):

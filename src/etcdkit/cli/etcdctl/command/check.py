@@ -41,16 +41,18 @@ _SMALL: Final = Size(clients=50, writes_per_second=150, keys=10_000)
 _MEDIUM: Final = Size(clients=200, writes_per_second=1000, keys=100_000)
 _LARGE: Final = Size(clients=500, writes_per_second=8000, keys=1_000_000)
 _EXTRA_LARGE: Final = Size(clients=1000, writes_per_second=15_000, keys=3_000_000)
-SIZES: Final = {
-    "s": _SMALL,
-    "small": _SMALL,
-    "m": _MEDIUM,
-    "medium": _MEDIUM,
-    "l": _LARGE,
-    "large": _LARGE,
-    "xl": _EXTRA_LARGE,
-    "xLarge": _EXTRA_LARGE,
-}
+SIZES: Final = frozendict(
+    {
+        "s": _SMALL,
+        "small": _SMALL,
+        "m": _MEDIUM,
+        "medium": _MEDIUM,
+        "l": _LARGE,
+        "large": _LARGE,
+        "xl": _EXTRA_LARGE,
+        "xLarge": _EXTRA_LARGE,
+    }
+)
 
 
 def run_perf(session: Session, seconds: int = PERF_SECONDS) -> None:

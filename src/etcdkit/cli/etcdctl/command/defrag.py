@@ -37,7 +37,7 @@ def run(session: Session) -> None:
         session.print_error("Use `etcdutl defrag` instead. The --data-dir is going to be decomissioned in v3.6.\n\n")
         defragment(data_dir)
     failures = 0
-    targets, answers = choose_voters(session, "a learner cannot be defragmented"), []
+    targets, responders = choose_voters(session, "a learner cannot be defragmented"), []
     # All failures are logged as those of the first endpoint, because etcdctl uses one client for all.
     session.printer()
     for target in targets:
@@ -56,11 +56,11 @@ def run(session: Session) -> None:
             print(f"Finished defragmenting etcd member[{endpoint}]{_took_text(session, started)}")
             if target.member_id:  # Upstream's answer to a defragmentation names no member.
                 with suppress(EtcdError):
-                    answers.append((target, client.maintenance.status().header.member_id))
+                    responders.append((target, client.maintenance.status().header.member_id))
         client.close()
     if failures:
         raise Exit(ERROR)
-    check_reached(answers)
+    check_reached(responders)
 
 
 def _took_text(session: Session, started: int, end: str = "") -> str:

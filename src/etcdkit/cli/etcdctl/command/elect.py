@@ -33,10 +33,10 @@ def run(session: Session) -> None:
 async def _campaign(session: Session, name: bytes, proposal: bytes) -> None:
     async with await session.new_async_client() as client, session_lease(client) as lease:
         candidate = Candidate(client, lease, name)
-        place = await candidate.take_turn(proposal, lost_text=LOST_TEXT)
+        place = await candidate.acquire(proposal, lost_text=LOST_TEXT)
         session.printer().get(await client.kv.get(place.key))
         session.printer().flush()
-        await candidate.hold_turn(place, lost_text=LOST_TEXT)
+        await candidate.hold(place, lost_text=LOST_TEXT)
 
 
 async def _listen(session: Session, name: bytes) -> None:

@@ -45,7 +45,7 @@ def run_health(session: Session) -> None:
 def run_status(session: Session) -> None:
     targets = choose_targets(session)
     printer = session.printer()
-    found, answers = [], []
+    found, responders = [], []
     failed = False
     for target in targets:
         client = session.member_client(target.url, named=session.endpoints[0])
@@ -56,19 +56,19 @@ def run_status(session: Session) -> None:
             failed = True
         else:
             found.append(EndpointStatus(target.url, status))
-            answers.append((target, status.header.member_id))
+            responders.append((target, status.header.member_id))
         client.close()
     printer.endpoint_status(found)
     printer.flush()
     if failed:
         raise Exit(ERROR)
-    check_reached(answers)
+    check_reached(responders)
 
 
 def run_hash_kv(session: Session) -> None:
     targets = choose_voters(session, "a learner gives no hash")
     printer = session.printer()
-    found, answers = [], []
+    found, responders = [], []
     last_error: EtcdError | None = None
     for target in targets:
         client = session.member_client(target.url, named=session.endpoints[0])
@@ -79,13 +79,13 @@ def run_hash_kv(session: Session) -> None:
             last_error = error
         else:
             found.append(EndpointHash(target.url, hashed))
-            answers.append((target, hashed.header.member_id))
+            responders.append((target, hashed.header.member_id))
         client.close()
     printer.endpoint_hash_kv(found)
     printer.flush()
     if last_error is not None:
         raise Exit(ERROR, str(last_error))
-    check_reached(answers)
+    check_reached(responders)
 
 
 def _check_members(session: Session, targets: Sequence[AskedUrl]) -> list[EndpointHealth]:
@@ -131,15 +131,15 @@ def _check(session: Session, target: AskedUrl) -> _Check:
     took = time.perf_counter_ns() - started
     if not error_text:
         try:
-            answer = client.maintenance.alarms()
+            response = client.maintenance.alarms()
         except EtcdError:
             error_text = "Unable to fetch the alarm list"
         else:
-            if raised := answer.alarms:
+            if raised := response.alarms:
                 names = "".join(f"{_ALARM_NAMES.get(alarm.alarm, 'UNKNOWN')} " for alarm in raised)
                 error_text = f"Active Alarm(s): {names}"
             else:
-                member_id = answer.header.member_id
+                member_id = response.header.member_id
     client.close()
     return _Check(target, EndpointHealth(endpoint, not error_text, took, error_text), member_id)
 

@@ -23,7 +23,7 @@ from etcdkit.pb.rpc_pb2 import LeaseKeepAliveResponse
 # Upstream's LeaseResponseChSize.
 UNPRINTED_MAX: Final = 16
 
-_Results = SimpleQueue[LeaseKeepAliveResponse | Exception | None]
+type _Results = SimpleQueue[LeaseKeepAliveResponse | Exception | None]
 
 
 def keep_alive(session: Session, lease_id: int) -> None:

@@ -51,7 +51,7 @@ async def _lock(session: Session, name: bytes, processes: Guardian | ProcessTree
         session_lease(client, ttl if ttl > 0 else SESSION_TTL_SECONDS) as lease,
     ):
         candidate = Candidate(client, lease, name)
-        place = await candidate.take_turn(lost_text=LOCK_LOST_TEXT)
+        place = await candidate.acquire(lost_text=LOCK_LOST_TEXT)
         if processes is not None:
             await _run_command(session, candidate, place, processes)
             return
@@ -60,7 +60,7 @@ async def _lock(session: Session, name: bytes, processes: Guardian | ProcessTree
             raise Exit(ERROR, "lock lost on init")
         session.printer().get(found)
         session.printer().flush()
-        await candidate.hold_turn(place, lost_text="session expired")
+        await candidate.hold(place, lost_text="session expired")
 
 
 async def _run_command(session: Session, candidate: Candidate, place: Place, processes: Guardian | ProcessTree) -> None:
@@ -74,7 +74,7 @@ async def _run_command(session: Session, candidate: Candidate, place: Place, pro
     ended = AsyncFlag()
     # A daemon thread: a command that cannot be stopped must not keep etcdctl from saying so.
     threading.Thread(target=_wait, args=(processes, ended), daemon=True).start()
-    await candidate.guard_turn(place, until=ended)
+    await candidate.guard(place, until=ended)
     if not candidate.is_lost and (processes.exit_code or 0) < 0:
         # A hangup may end a shell, and spare the job that it waits for. In a thread, so that the lease is renewed.
         if left := await asyncio.to_thread(processes.stop):
@@ -95,7 +95,7 @@ def _wait(processes: Guardian | ProcessTree, ended: AsyncFlag) -> None:
 async def _release(session: Session, candidate: Candidate, place: Place) -> bool:
     """Return False if the key was gone. If the cluster does not answer, the command has still had a valid lease."""
     try:
-        return await candidate.end_turn(place)
+        return await candidate.release(place)
     except EtcdError as error:
         session.warn(f"the lock was not released ({error}); it ends with its lease")
         return True

@@ -30,15 +30,15 @@ def run_add(session: Session) -> None:
     learner = session.flags.boolean("learner")
     client = session.client()
     _check_urls(urls)
-    answer = client.cluster.member_add(urls, is_learner=learner)
-    session.printer().member_add(session.words[0], ",".join(urls), answer)
+    response = client.cluster.member_add(urls, is_learner=learner)
+    session.printer().member_add(session.words[0], ",".join(urls), response)
     if not learner:
-        _warn_of_lost_quorum(session, answer)
+        _warn_of_lost_quorum(session, response)
 
 
-def _warn_of_lost_quorum(session: Session, answer: MemberAddResponse) -> None:
+def _warn_of_lost_quorum(session: Session, response: MemberAddResponse) -> None:
     """A member gets its name when it first starts. One that has started is assumed to run."""
-    voters = [member for member in answer.members if not member.isLearner]
+    voters = [member for member in response.members if not member.isLearner]
     started, quorum = sum(bool(member.name) for member in voters), len(voters) // 2 + 1
     if started < quorum:
         session.print_error(NO_QUORUM_WARNING.format(quorum=quorum, voters=len(voters)))
@@ -46,8 +46,8 @@ def _warn_of_lost_quorum(session: Session, answer: MemberAddResponse) -> None:
 
 def run_remove(session: Session) -> None:
     member_id = _member_id(session)
-    answer = session.client().cluster.member_remove(member_id)
-    session.printer().member_remove(member_id, answer)
+    response = session.client().cluster.member_remove(member_id)
+    session.printer().member_remove(member_id, response)
 
 
 def run_update(session: Session) -> None:
@@ -55,20 +55,20 @@ def run_update(session: Session) -> None:
     urls = _peer_urls(session)
     client = session.client()
     _check_urls(urls)
-    answer = client.cluster.member_update(member_id, urls)
-    session.printer().member_update(member_id, answer)
+    response = client.cluster.member_update(member_id, urls)
+    session.printer().member_update(member_id, response)
 
 
 def run_promote(session: Session) -> None:
     member_id = _member_id(session)
-    answer = session.client().cluster.member_promote(member_id)
-    session.printer().member_promote(member_id, answer)
+    response = session.client().cluster.member_promote(member_id)
+    session.printer().member_promote(member_id, response)
 
 
 def run_list(session: Session) -> None:
     linearizable = not is_serializable(session.flags)
-    answer = session.client().cluster.member_list(linearizable=linearizable)
-    session.printer().member_list(answer)
+    response = session.client().cluster.member_list(linearizable=linearizable)
+    session.printer().member_list(response)
 
 
 def chosen_endpoints(session: Session) -> list[str]:

@@ -16,7 +16,7 @@ from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.pb.traffic_pb2 import TopRequest, TopResponse, TopRow
 
 FORMATS: Final = ("simple", "table", "json")
-RANGES: Final = {"depth": 4, "limit": 100}
+RANGES: Final = frozendict({"depth": 4, "limit": 100})
 NUMBERS: Final = ("requests", "writes", "refused", "bytes_received", "bytes_sent")
 HEADINGS: Final = ("REQUESTS/S", "WRITES/S", "REFUSED/S", "RECEIVED/S", "SENT/S")
 

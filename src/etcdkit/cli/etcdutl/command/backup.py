@@ -20,12 +20,14 @@ from etcdkit.server.datadir.layout import DataDir
 from etcdkit.state.request.redacted_text import quote_bytes
 
 # The lines of the source at which etcd writes these messages.
-CALLERS: Final = {
-    "ignoring EntryConfChange raft entry": 216,
-    "ignoring member attribute update on": 231,
-    "ignoring cluster_member_attr_set": 243,
-    "ignoring v3 raft entry": 252,
-}
+CALLERS: Final = frozendict(
+    {
+        "ignoring EntryConfChange raft entry": 216,
+        "ignoring member attribute update on": 231,
+        "ignoring cluster_member_attr_set": 243,
+        "ignoring v3 raft entry": 252,
+    }
+)
 
 
 def run(session: OfflineSession) -> None:

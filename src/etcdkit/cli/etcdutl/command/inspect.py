@@ -22,7 +22,7 @@ from etcdkit.server.datadir.repairs import Repair, RepairStep, can_rebuild, desc
 from etcdkit.server.upgrade.recognise import inspect
 from etcdkit.storage.schema import buckets, records
 
-Fields = dict[str, object]
+type Fields = dict[str, object]
 
 _STEPS: Final = {
     RepairStep.MOVE_ASIDE: "move the files aside, and join with a new member ID",

@@ -22,14 +22,16 @@ from etcdkit.server.upgrade.old_layout import find_store_file
 
 TOO_OLD: Final = "failed to detect storage version. Please make sure you are using data dir from etcd v3.5 and older"
 # The lines of the source at which etcd writes these messages.
-CALLERS: Final = {
-    TOO_OLD: "etcdutl/migrate_command.go:132",
-    "storage version up-to-date": "etcdutl/migrate_command.go:136",
-    "normal migrate failed, trying with force": "etcdutl/migrate_command.go:150",
-    "forcefully cleared storage version": "etcdutl/migrate_command.go:163",
-    "forcefully set storage version": "etcdutl/migrate_command.go:166",
-    "updated storage version": "schema/migration.go:65",
-}
+CALLERS: Final = frozendict(
+    {
+        TOO_OLD: "etcdutl/migrate_command.go:132",
+        "storage version up-to-date": "etcdutl/migrate_command.go:136",
+        "normal migrate failed, trying with force": "etcdutl/migrate_command.go:150",
+        "forcefully cleared storage version": "etcdutl/migrate_command.go:163",
+        "forcefully set storage version": "etcdutl/migrate_command.go:166",
+        "updated storage version": "schema/migration.go:65",
+    }
+)
 
 
 def run(session: OfflineSession) -> None:

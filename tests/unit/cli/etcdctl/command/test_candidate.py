@@ -31,15 +31,15 @@ def test_a_signal_ends_the_waiting_and_the_holding(tmp_path: Path) -> None:
         async with running_server(tmp_path) as (server, api):
             lost = AsyncFlag()
             first = await new_candidate(api, lost)
-            place = await first.take_turn(b"value", lost_text="")
+            place = await first.acquire(b"value", lost_text="")
             second = await new_candidate(api, lost)
-            waiting = asyncio.ensure_future(second.take_turn(lost_text=""))
+            waiting = asyncio.ensure_future(second.acquire(lost_text=""))
             await until(lambda: server.watches.watcher_count == 1)
             os.kill(os.getpid(), signal.SIGTERM)
             with pytest.raises(Interrupted):
                 await waiting
             first = await new_candidate(api, lost)  # the handler of a process belongs to its last candidate
-            holding = asyncio.ensure_future(first.hold_turn(place, lost_text=""))
+            holding = asyncio.ensure_future(first.hold(place, lost_text=""))
             await asyncio.sleep(0)
             assert (await first.queue.first()).kvs[0].value == b"value"
             os.kill(os.getpid(), signal.SIGINT)
@@ -55,8 +55,8 @@ def test_nothing_is_held_without_the_lease(tmp_path: Path) -> None:
         async with running_server(tmp_path) as (server, api):
             lost = AsyncFlag()
             first, second = await new_candidate(api, lost), await new_candidate(api, lost)
-            held = await first.take_turn(lost_text="")
-            waiting = asyncio.ensure_future(second.take_turn(lost_text="lost while it waited"))
+            held = await first.acquire(lost_text="")
+            waiting = asyncio.ensure_future(second.acquire(lost_text="lost while it waited"))
             await until(lambda: server.watches.watcher_count == 1)
             for place in (await second.queue.enter(second._lease.id), held):
                 await first.queue.leave(place.key, place.revision)
@@ -64,6 +64,6 @@ def test_nothing_is_held_without_the_lease(tmp_path: Path) -> None:
                 await waiting
             lost.set()
             with pytest.raises(Exit, match="lost while it held"):
-                await first.hold_turn(held, lost_text="lost while it held")
+                await first.hold(held, lost_text="lost while it held")
 
     run(scenario())
