@@ -8,12 +8,22 @@ ignore `terminate`.
 import os
 import signal
 import threading
-from typing import Any, Final
+from typing import Any, Final, Protocol
+from weakref import WeakSet
 
 SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 # Only the main thread uses these.
 _OPEN: Final[set[StopSignals]] = set()
 _REPLACED: Final[dict[int, Any]] = {}
+
+
+class Stoppable(Protocol):
+    def _begin_grace(self) -> None:
+        """Take no more jobs. Any thread may call it, at any time."""
+
+
+# The workers of both clients, which a signal stops together.
+STOPPABLE: Final[WeakSet[Stoppable]] = WeakSet()
 
 
 class StopSignals:

@@ -269,6 +269,26 @@ async def test_only_wait_handles_signals_and_it_restores_the_handlers(client, nu
         assert signal.getsignal(number) is own
 
 
+@in_loop
+async def test_a_signal_begins_the_graces_of_all_workers(client, other, monkeypatch):
+    def send_when_handled():
+        wait_until(lambda: signal.getsignal(signal.SIGTERM) is not own)
+        signal.raise_signal(signal.SIGTERM)
+
+    own, stuck, queue = signal.getsignal(signal.SIGTERM), Stuck(), other.queue("q")
+    queue.put("a")
+    async with block(work(client, stuck, grace=10 * PATIENCE_SECONDS)):
+        await until(lambda: stuck.jobs)
+        with other.queue("second").work(print) as inner:
+            threading.Thread(target=send_when_handled, daemon=True).start()
+            inner.wait()
+        for half in ("aio", "sync"):  # as if the end of the inner block had taken that long
+            later = f"etcdkit.client.{half}.job_worker.monotonic"
+            monkeypatch.setattr(later, lambda: time.monotonic() + 10 * PATIENCE_SECONDS)
+    await stuck.until_refused(client)
+    await until(lambda: [job.attempts for job in queue.jobs("waiting")] == [0])
+
+
 def test_a_job_that_blocks_the_event_loop_is_named_and_runs_out_of_attempts(server, other, caplog):
     async def handle(job):
         time.sleep(job.lost.expires_at - time.monotonic())

@@ -5,9 +5,14 @@ Each slot takes a job and runs it, in a loop. Slots that find the queue empty li
 each watch would receive the value of each new job.
 """
 
+# Few programs need these, and they are slow to import.
+__lazy_modules__ = ["etcdkit.client.stop_signals", "inspect"]
+
+import inspect
 import threading
 from collections.abc import Callable
 from functools import partial
+from math import inf
 from time import monotonic
 from typing import Final
 from weakref import WeakValueDictionary
@@ -18,6 +23,7 @@ from etcdkit.client.durations import Duration, to_seconds
 from etcdkit.client.errors import QueueEmpty
 from etcdkit.client.log import Reminder, visible_logger
 from etcdkit.client.space import to_number
+from etcdkit.client.stop_signals import STOPPABLE, StopSignals
 from etcdkit.client.sync.job_attempt import (
     CANCEL_SECONDS,
     LOGGER_NAME,
@@ -80,6 +86,7 @@ class Worker:
         self._name = name
         self._concurrency = concurrency
         self._grace_seconds = to_seconds(grace, "grace")
+        self._grace_until = inf
         self._orders = Orders(handler, limit_seconds, stopping=Flag(), recalled=Flag())
         self._in_use = threading.Lock()  # never waited for
         self._home: Home | None = None  # of its block
@@ -98,6 +105,7 @@ class Worker:
         self._home, keeper = Home(), Keeper(self._client)
         try:
             OPEN[id(self)] = self
+            STOPPABLE.add(self)
             for _ in range(self._concurrency):
                 has_ended = Flag()
                 slot = keeper.background(partial(self._run_slot, keeper, has_ended), f"worker {self._name!r}")
@@ -112,8 +120,8 @@ class Worker:
         if self._home is None or self._home.is_forked:  # a forked process leaves the jobs to its parent
             return
         try:
-            self._stop_taking()
-            self._wait_slots(self._grace_seconds)
+            self._begin_grace()
+            self._wait_slots(self._grace_until - monotonic())
         finally:  # a second interruption only cuts the grace short
             self._abandon()
             self._wait_slots(RECALL_SECONDS)
@@ -132,16 +140,22 @@ class Worker:
         ```
 
         In the main thread it handles these two signals while it waits, and then restores the program's handlers.
+        A signal stops all workers of the process: they take no more jobs, and their graces begin.
         """
-        from etcdkit.client.stop_signals import StopSignals  # late: few programs need the module `signal`
-
         if self._home is None or self._home.is_forked:
             raise RuntimeError("the worker does not run: call wait() in the block of queue.work(), in the same process")
         with StopSignals() as signals:
             while not (self._orders.stopping.wait_for(SIGNAL_LOOK_SECONDS) or signals.has_arrived):
                 pass
+        if signals.has_arrived:  # their blocks end one after another, so the graces would add up
+            for worker in STOPPABLE.copy():
+                worker._begin_grace()
         if self._error is not None:
             raise self._error
+
+    def _begin_grace(self) -> None:
+        self._grace_until = min(self._grace_until, monotonic() + self._grace_seconds)
+        self._stop_taking()
 
     def _stop_taking(self) -> None:
         self._orders.stopping.set()
@@ -207,8 +221,6 @@ class Worker:
 
 
 def _check_handler(handler: object) -> None:
-    import inspect  # late: it is slow to import
-
     if not callable(handler):
         raise TypeError(f"handler must be a function that takes a job, not {type(handler).__name__}")
     functions = handler, type(handler).__call__
