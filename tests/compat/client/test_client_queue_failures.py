@@ -2,7 +2,8 @@
 
 import asyncio
 import time
-from contextlib import contextmanager
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, nullcontext
 
 import pytest
 
@@ -132,6 +133,48 @@ def test_a_job_that_has_killed_its_workers_names_the_last_one(other):
     queue.put("next")
     assert asyncio.run(take(queue)) == "next"
     assert [(job.attempts, job.worker) for job in queue.failed()] == [(2, "host-1:1")]
+
+
+def die_in_take(client, queue):
+    """Leave the keys that a process leaves if it dies in the next job. Return that job's attempt."""
+    with queue.take(timeout=PATIENCE_SECONDS) as job:
+        record = max(client.scan("q/jobs/"), key=lambda kv: kv.create_revision)
+        job.give_back()
+    client.put(record.key, record.value)
+    return job.attempt
+
+
+@pytest.mark.parametrize(
+    ("raised", "attempts", "has_neighbour", "expected"),
+    [
+        (2, 3, False, [3, 4]),  # any job may start beside its last attempt
+        (0, 3, True, [1, 2, 3, 4]),  # a job has started before it
+        (0, 3, False, [1, 2, 3]),
+        (0, 1, True, [1]),
+    ],
+)
+def test_a_death_beside_other_jobs_does_not_end_a_job(other, raised, attempts, has_neighbour, expected, monkeypatch):
+    monkeypatch.setattr("etcdkit.client.queues.quarantine._BUSY", set())  # without the jobs that other tests have left
+    queue = other.queue("q", ttl=TTL, attempts=attempts)
+    other.put(f"q/jobs/{5:019}-{'0' * 24}+", f'{{"attempts": {raised}}}\na')
+    other.queue("second").put("neighbour")
+    with other.queue("second", ttl=TTL).take() if has_neighbour else nullcontext():
+        assert [die_in_take(other, queue) for _ in expected] == expected
+        with pytest.raises(QueueEmpty):
+            asyncio.run(take(queue, 0))
+    assert [job.attempts for job in queue.failed()] == expected[-1:]
+
+
+def test_the_extra_attempt_bars_other_jobs_and_can_be_given_back(other):
+    queue = other.queue("q", ttl=TTL, attempts=10)
+    other.put(f"q/jobs/{5:019}-{'0' * 24}+", '{"attempts": 9}\na')
+    die_in_take(other, queue)
+    other.queue("second").put("sound")
+    with queue.take() as job, ThreadPoolExecutor() as threads:
+        with pytest.raises(QueueEmpty):
+            threads.submit(asyncio.run, take(other.queue("second"), 0)).result()
+        job.give_back(delay=0.01)
+    assert asyncio.run(take(queue)) == "a"
 
 
 def test_a_busy_worker_lets_go_of_a_claim_that_a_restore_has_brought_back(other):

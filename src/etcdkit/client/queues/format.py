@@ -3,7 +3,7 @@
     NAME/jobs/<revision>-<tail>[+]    a job that waits or runs
     NAME/delayed/<time>-<tail>+       the same, but not before that time
     NAME/failed/<time>-<tail>+        a job without attempts left
-    <key of a job>/<lease>            an attempt has begun; it outlives a worker that dies, and names that worker
+    <key of a job>/<lease>            an attempt has begun; it outlives a worker that dies, and has its claim's value
     NAME/taken/<name of a job>        the claim of a worker, with its lease; the value is `HOST:PID TOKEN`
     NAME/ids/<id>                     the id is in use; the value is its job's key below NAME/, until it gets a lease
     NAME/paused                       no job may be claimed
@@ -17,10 +17,12 @@ Rules
   * The tail has 24 hex digits: 4 for the position in the transaction, with the highest bit set, 8 for the second of
     the put, and 12 random ones. So a job's age can be read without its value. Any other tail has no time.
   * With "+", the value begins with a line of JSON, the `Header`.
-  * The values of attempts, claims and ids are only hints: earlier releases leave them empty, or out of date.
+  * An attempt's value ends with "+" if other jobs of its process may run beside it: see `quarantine.py`.
+  * The values of attempts, claims and ids are only hints: a reader must accept one that is empty or out of date.
   * Keys of any other form are left alone.
 """
 
+import json
 import os
 import re
 from time import time_ns
@@ -40,6 +42,7 @@ IDS: Final = b"ids/"
 WORKERS: Final = b"workers/"
 SCHEDULES: Final = b"schedules/"
 PAUSED: Final = b"paused"
+HAS_NEIGHBOURS: Final = b"+"
 # Tells the key from a user's key of that name.
 PAUSED_VALUE: Final = b"the queue is paused"
 JOB_NAME: Final = re.compile(rb"[0-9]{19}-[0-9a-f]{24}\+?")
@@ -125,8 +128,6 @@ def encode(folder: bytes, number: int, header: Header, value: bytes, position: i
     key = b"%s%019d-%04x%08x%s" % (folder, number, HAS_TIME | position % HAS_TIME, seconds, random)
     if header == PLAIN and folder.endswith(b"/" + JOBS):
         return put_request(key, value)
-    import json  # late: most programs that import the client do not need it
-
     fields = {name: field for name, field in header._asdict().items() if field != getattr(PLAIN, name)}
     return put_request(key + b"+", json.dumps(fields).encode() + b"\n" + value)
 
@@ -135,8 +136,6 @@ def decode(key: bytes, stored: bytes) -> tuple[Header, bytes]:
     """Return header and value. If another program has overwritten the header, all is value: no job may stop a take."""
     if not key.endswith(b"+"):
         return PLAIN, stored
-    import json
-
     line, _, value = stored.partition(b"\n")
     try:
         found = json.loads(line).items()

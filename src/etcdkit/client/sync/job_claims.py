@@ -22,7 +22,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.queues.backlog import Backlog, SpareLease
-from etcdkit.client.queues.format import PAUSED, TAKEN, WORKERS, name_of
+from etcdkit.client.queues.format import HAS_NEIGHBOURS, PAUSED, TAKEN, WORKERS, name_of
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, delete_request, put_request, range_request, txn_request
 from etcdkit.client.sync.hold import attempt_seconds
@@ -91,15 +91,18 @@ class WorkerLease(Lease):
                 )
 
 
-def claim_job(wait: Wait, prefix: bytes, keys: list[bytes], lease: WorkerLease) -> Claim | None:
+def claim_job(
+    wait: Wait, prefix: bytes, keys: list[bytes], lease: WorkerLease, *, has_neighbours: bool
+) -> Claim | None:
     """Claim the first of the jobs that is still free. Raise LeaseLost if the lease must claim no more."""
+    record = lease.claim_value + (HAS_NEIGHBOURS if has_neighbours else b"")
     chain: list[rpc.TxnRequest] = []
     for key in reversed(keys):
         claim = prefix + TAKEN + name_of(key)
         is_free = compare("version", key, ">", 0), compare("version", claim, "=", 0)
         writes = (
             put_request(claim, lease.claim_value, lease=lease.id),
-            put_request(attempt_key(key, lease.id), lease.claim_value),
+            put_request(attempt_key(key, lease.id), record),
         )
         chain = [txn_request(is_free, [*writes, _job_request(key)], chain)]
     request, counter, is_chain = chain[0], _counter_key(prefix, lease.id), len(keys) > 1

@@ -8,7 +8,7 @@
     anything else                the lease is revoked or expires, so the job is free at once; the attempt counts
 
 A take that ends before its block has begun costs no attempt. A worker that claims a job without attempts left moves
-it to `failed/`, and takes the next one.
+it to `failed/`, and takes the next one; `queues/quarantine.py` has the exception.
 """
 
 import os
@@ -31,6 +31,7 @@ from etcdkit.client.queues.backlog import get_backlog
 from etcdkit.client.queues.format import (
     DELAYED,
     FAILED,
+    HAS_NEIGHBOURS,
     MICROSECONDS,
     PLAIN,
     TAKEN,
@@ -85,15 +86,17 @@ class Stage(Enum):
     FINISHED = auto()
 
 
-NEXT_STAGES: Final = {
-    Stage.SEARCHING: (Stage.HELD,),
-    Stage.HELD: (Stage.FINISHING, Stage.RELEASED, Stage.FINISHED),
-    Stage.FINISHING: (Stage.HELD, Stage.IN_DOUBT, Stage.RELEASED, Stage.FINISHED),
-    Stage.IN_DOUBT: (Stage.FINISHING, Stage.RELEASED, Stage.FINISHED),
-    Stage.RELEASED: (Stage.MOVED, Stage.FINISHED),  # a `finish` of another thread may have been under way
-    Stage.MOVED: (),
-    Stage.FINISHED: (),
-}
+NEXT_STAGES: Final = frozendict(
+    {
+        Stage.SEARCHING: (Stage.HELD,),
+        Stage.HELD: (Stage.FINISHING, Stage.RELEASED, Stage.FINISHED),
+        Stage.FINISHING: (Stage.HELD, Stage.IN_DOUBT, Stage.RELEASED, Stage.FINISHED),
+        Stage.IN_DOUBT: (Stage.FINISHING, Stage.RELEASED, Stage.FINISHED),
+        Stage.RELEASED: (Stage.MOVED, Stage.FINISHED),  # a `finish` of another thread may have been under way
+        Stage.MOVED: (),
+        Stage.FINISHED: (),
+    }
+)
 # Its key is known to be gone, so its lease may serve the next job.
 HAS_LEFT: Final = (Stage.MOVED, Stage.FINISHED)
 
@@ -214,9 +217,10 @@ class Job(Hold):
                     self._search.wait_free(wait)
                 self._begin(seconds_until(deadline), wait.scope)
                 self._maybe_become(Stage.HELD)
-                if self._attempt <= self._attempts_max:
+                if self._attempt >= self._attempts_max:
+                    self._quarantine.note_last_attempt()
+                if self._attempt <= self._attempts_max or not self._maybe_set_aside_exhausted():
                     return
-                self._set_aside_exhausted()
             except LeaseLost:
                 self._backlog.drop_page()
             finally:
@@ -228,8 +232,9 @@ class Job(Hold):
     def _take(self, wait: Wait) -> tuple[bytes, int]:
         search = self._search
         while search.free:
+            has_neighbours = self._quarantine.begin_claim()
             try:
-                claim = claim_job(wait, self._prefix, search.free, self._lease)
+                claim = claim_job(wait, self._prefix, search.free, self._lease, has_neighbours=has_neighbours)
             except TooManyOps:
                 if len(search.free) == 1:
                     raise
@@ -252,18 +257,25 @@ class Job(Hold):
             search.read_free(wait)
         raise LeaseLost  # others were faster: as if the claim were lost at once
 
-    def _set_aside_exhausted(self) -> None:
+    def _maybe_set_aside_exhausted(self) -> bool:
+        """Return False if it gets the extra attempt, because a neighbour may have killed its last worker."""
         header = self._header._replace(attempts=self._attempt - 1)
         try:
             if header.attempts > self._header.attempts:  # otherwise its last worker allowed more attempts
                 records = self._client.call(method.KV_RANGE, range_request(self._job + b"/", prefix=True))
                 earlier = [kv for kv in records.kvs if kv.create_revision < self._revision]
                 last = max(earlier, key=lambda kv: kv.create_revision, default=None)
-                header = header._replace(error=DIED_TEXT, worker=None if last is None else holder_of(last.value))
+                record = b"" if last is None else last.value
+                if header.attempts == self._attempts_max > 1 and record.endswith(HAS_NEIGHBOURS):
+                    return False
+                header = header._replace(error=DIED_TEXT, worker=holder_of(record))
             self._maybe_become(Stage.RELEASED)
             self._move_to_failed(header)
-        finally:
+        except BaseException:
             self._end()
+            raise
+        self._end()
+        return True
 
     # -- the ends
 
@@ -428,8 +440,9 @@ class Job(Hold):
 
     def _maybe_delay(self, seconds: float) -> bool:
         """Move it to the delayed jobs, without this attempt."""
+        attempts = min(self._attempt, self._attempts_max) - 1  # an extra attempt must come back, too
         with suppress(EtcdError):
-            self._move(DELAYED, self._header._replace(attempts=self._attempt - 1), seconds)
+            self._move(DELAYED, self._header._replace(attempts=attempts), seconds)
         return self._stage is Stage.MOVED
 
     def _delete_attempt(self) -> None:
