@@ -472,10 +472,26 @@ async def test_a_schedule_outlasts_a_close_and_catches_up_with_one_job(client, o
         cursor = json.loads(other.get("q/schedules/report").text)
         then = cursor["due"] - 30_000 * hour
         old = {"due": then, "next": then + hour, "clock": then, "runs": [[then, then]]}
-        other.put("q/schedules/report", json.dumps(cursor | old))
+        other.put("q/schedules/report", json.dumps(cursor | old | {"timer": 0}))
         async with block(queue.take(timeout=PATIENCE_SECONDS)) as job:
             assert f"{job.due:%m-%d %H}" == "12-31 15" and datetime.now(UTC) - job.due < timedelta(days=367)
         assert await done(queue.count()) == 0
+
+
+@in_loop
+async def test_the_timer_tells_a_new_holder_that_its_clock_is_right(client, other):
+    queue, key, hour = client.queue("q", ttl=TTL), "q/schedules/report", 3_600_000_000
+    async with block(queue.schedule("report", "a", every=3600)):
+        pass
+    cursor = json.loads(other.get(key).text)
+    # As if it was written an hour ago. The timer's end stays, so it shows that hour.
+    then = cursor["clock"] - hour
+    old = {"due": then, "next": cursor["next"] - hour, "clock": then, "runs": [[then, then]]}
+    other.put(key, json.dumps(cursor | old))
+    async with block(queue.schedule("report", "a", every=3600)):
+        assert await take(queue) == "a"
+    # A holder that has to ask gives up the timer.
+    assert json.loads(other.get(key).text)["timer"] == cursor["timer"] != 0
 
 
 @pytest.mark.parametrize(

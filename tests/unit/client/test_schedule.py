@@ -3,6 +3,7 @@
 import random
 from datetime import UTC, datetime, timedelta, tzinfo
 from itertools import pairwise
+from math import floor
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -26,14 +27,18 @@ class World:
     """Holders that share a cursor. Each looks when its wait ends, or when the cursor has changed."""
 
     def __init__(self, seed=0):
+        self.leases = {}  # the TTL of each, and when it was granted
         self.rng, self.time, self.stored, self.writes = random.Random(seed), 0.0, None, 0
         self.holders, self.jobs = [], []  # a job: the true time of its put, and its due time, in seconds after START
 
     def begin(self, offset=0, every=None, cron=None):
         holder = Holder(make_timetable(every, cron, None), offset)
         self.holders.append(holder)
-        self._write(holder.planner.begin(self.cursor, self._clock(holder)))
+        self._write(holder.planner.begin(self.cursor, self._clock(holder)), holder)
         return holder
+
+    def change_leader(self):
+        self.leases = {lease: (ttl, self.time) for lease, (ttl, _) in self.leases.items() if self._ttl(lease) >= 0}
 
     @property
     def cursor(self):
@@ -44,10 +49,12 @@ class World:
         end, before = self.time + seconds, len(self.jobs)
         while self.holders and (holder := min(self.holders, key=lambda each: each.wakes_at)).wakes_at < end:
             self.time = max(self.time, holder.wakes_at)
-            step = holder.planner.step(self.cursor, self._clock(holder), self.time)
+            if (cursor := self.cursor).timer not in (0, holder.planner.timer):
+                holder.planner.note_timer(cursor.timer, self._ttl(cursor.timer), self.time)
+            step = holder.planner.step(cursor, self._clock(holder), self.time)
             holder.wakes_at = self.time + min(step.seconds, LOOK_SECONDS) + self.rng.uniform(0.001, 0.01)
             if step.cursor is not None:
-                self._write(step.cursor)
+                self._write(step.cursor, holder)
                 holder.planner.note_written(step.cursor)
             if step.due is not None:
                 self.jobs.append((self.time, step.due / US - START))
@@ -58,8 +65,15 @@ class World:
     def _clock(self, holder):
         return round((START + self.time + holder.offset) * US)
 
-    def _write(self, cursor):
+    def _ttl(self, lease):
+        ttl, granted_at = self.leases.get(lease, (-1, 0))
+        return max(floor(granted_at + ttl - self.time), -1)
+
+    def _write(self, cursor, writer):
         if cursor is not None:
+            if cursor.clock == self._clock(writer) and (ttl := cursor.find_timer_ttl()):
+                cursor = cursor.with_timer(self.writes + 1, ttl)
+                self.leases[cursor.timer] = ttl, self.time
             self.stored, self.writes = encode_cursor(cursor), self.writes + 1
             for holder in self.holders:
                 holder.wakes_at = self.time + self.rng.uniform(0.001, 0.01)
@@ -76,7 +90,7 @@ def test_three_holders_add_each_job_once_and_with_one_write():
     for offset in (0, -0.5, -20):
         world.begin(offset, every=60)
     assert_on_time(world.run(HOUR), 60, 60)
-    assert world.writes == 61
+    assert world.writes == 61 and len(world.leases) == 6
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
@@ -143,6 +157,8 @@ def test_no_time_is_used_twice_whatever_the_clocks_do(seed):
             world.holders.remove(rng.choice(world.holders))
         elif world.holders:
             rng.choice(world.holders).offset = offset
+        if rng.random() < 0.1:
+            world.change_leader()
         world.run(rng.uniform(0, 40))
     assert len(world.cursor.runs) <= RUNS_MAX
     world.holders = []
@@ -151,15 +167,44 @@ def test_no_time_is_used_twice_whatever_the_clocks_do(seed):
     assert_on_time(world.run(100), 10, 10)
 
 
+@pytest.mark.parametrize(("period", "pause"), [(150, 62), (10, 62), (10, 500), (HOUR, 1_800)])
+@pytest.mark.parametrize("offset", [-70, 70, -HOUR, HOUR])
+@pytest.mark.parametrize("seed", range(3))
+def test_a_wrong_clock_has_no_effect_if_all_holders_are_new(period, pause, offset, seed):
+    world = World(seed)
+    world.begin(every=period)
+    world.run(period)
+    world.holders = []
+    world.run(pause)
+    world.begin(offset, every=period)
+    world.begin(every=period)
+    assert all(due <= time for time, due in world.run(2))  # the times of the pause
+    assert_on_time(world.run(2 * period), 2, period)
+
+
+@pytest.mark.parametrize("lose_timer", [World.change_leader, lambda world: world.leases.clear()])
+@pytest.mark.parametrize("offset", [70, 600, HOUR + 600])
+def test_a_timer_that_was_reset_or_revoked_confirms_no_fast_clock(lose_timer, offset):
+    world = World()
+    world.begin(every=HOUR)
+    world.holders = []
+    world.run(600)
+    lose_timer(world)
+    world.begin(offset, every=HOUR)
+    world.begin(every=HOUR)
+    assert_on_time(world.run(2 * HOUR), 2, HOUR)
+
+
 @pytest.mark.parametrize(("period", "behind"), [(150, 70), (10, 70), (2 * HOUR, HOUR)])
 @pytest.mark.parametrize("share", [0.3, 0.9, 3])
 @pytest.mark.parametrize("seed", range(3))
 def test_a_slow_clock_drops_no_time_beside_a_right_one(period, behind, share, seed):
-    """Both have begun since the last job, so neither knows which clock is right. The slow one stops at some time."""
+    """Both are new, and a new leader has reset the timer. The slow one stops at some time."""
     world = World(seed)
     world.begin(every=period)
     world.holders = []
     world.run(behind - 8)
+    world.change_leader()
     slow = world.begin(-behind, every=period)
     world.begin(every=period)
     first = world.time + period - (world.time + 7) % period

@@ -23,8 +23,8 @@ from etcdkit.client.queues.schedule import Cursor, Planner, decode_cursor, encod
 from etcdkit.client.queues.timetable import Timetable
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
-from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
-from etcdkit.client.writes import IDEMPOTENT_TXN
+from etcdkit.client.rpc.request import Operation, compare, put_request, range_request, txn_request, watch_request
+from etcdkit.client.writes import GRANT, IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
 
 # A holder looks at its clock and at the cursor at least so often: the clock may have been set.
@@ -76,8 +76,9 @@ class AsyncSchedule(AsyncBlockWork):
             keeper, scope, planner = AsyncKeeper(self._client), AsyncScope(self._client), Planner(self._timetable)
             while True:
                 found, cursor = await self._read(scope)
-                cursor = planner.begin(cursor, now_microseconds())
-                if cursor is None or await self._write(scope, found, cursor):
+                now = now_microseconds()
+                cursor = planner.begin(cursor, now)
+                if cursor is None or await self._write(scope, found, cursor, now):
                     break
             self._work = keeper.background(partial(self._run, keeper, planner), f"schedule {self._key!r}")
             self._work.start()
@@ -106,11 +107,14 @@ class AsyncSchedule(AsyncBlockWork):
 
     async def _step(self, client: AsyncStore, planner: Planner, stopping: AsyncFlag) -> None:
         found, cursor = await self._read(client)
+        if cursor is not None and cursor.timer not in (0, planner.timer):
+            timer = await client.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=cursor.timer))
+            planner.note_timer(cursor.timer, timer.TTL, monotonic())
         now = now_microseconds()
         step = planner.step(cursor, now, monotonic())
         if step.cursor is None:
             await self._wait_change(client, found.header, min(step.seconds, LOOK_SECONDS), stopping)
-        elif not stopping.is_set() and await self._write(client, found, step.cursor, step.due):
+        elif not stopping.is_set() and await self._write(client, found, step.cursor, now, step.due):
             planner.note_written(step.cursor)
             if cursor is not None and step.due is not None and cursor.is_ahead_of(now):
                 logger().warning("%r was ahead of this clock, and goes on from the present time", self._key)
@@ -120,18 +124,30 @@ class AsyncSchedule(AsyncBlockWork):
         return found, decode_cursor(self._key, found.kvs[0].value) if found.kvs else None
 
     async def _write(
-        self, client: AsyncStore, found: rpc.RangeResponse, cursor: Cursor, due: int | None = None
+        self, client: AsyncStore, found: rpc.RangeResponse, cursor: Cursor, now: int, due: int | None = None
     ) -> bool:
         """Write the cursor, and the job of a due time, unless the cursor has changed since `found`."""
-        writes: list[rpc.PutRequest | rpc.TxnRequest] = []
+        writes: list[Operation] = []
         if due is not None and (self._overlap or not await self._is_last_job_open(client, cursor)):
             # The id leads to the job, also after a failed attempt has moved it.
             header = Header(None if self._overlap else f"schedule/{self._name}/{due}", due, schedule=self._name)
             cursor = cursor._replace(job_id=header.id)
             writes.append(JobPut(self._prefix, self._value, header).build_at(found.header.revision))
-        writes.append(put_request(self._key, encode_cursor(cursor)))
-        is_unchanged = compare("mod", self._key, "=", found.kvs[0].mod_revision if found.kvs else 0)
-        return (await client.call(IDEMPOTENT_TXN, txn_request([is_unchanged], writes))).succeeded
+        response = await self._replace(client, found.kvs[0].mod_revision if found.kvs else 0, cursor, *writes)
+        if response.succeeded and cursor.clock == now:
+            await self._maybe_start_timer(client, response.header.revision, cursor)
+        return response.succeeded
+
+    async def _maybe_start_timer(self, client: AsyncStore, revision: int, cursor: Cursor) -> None:
+        """For a cursor that has this holder's clock. It is a second write, so that only one holder grants a lease."""
+        if (ttl := cursor.find_timer_ttl()) is not None:
+            with suppress(EtcdError):  # the schedule also works without a timer
+                lease = await client.call(GRANT, rpc.LeaseGrantRequest(TTL=ttl))
+                await self._replace(client, revision, cursor.with_timer(lease.ID, ttl))
+
+    async def _replace(self, client: AsyncStore, revision: int, cursor: Cursor, *writes: Operation) -> rpc.TxnResponse:
+        is_unchanged, put = compare("mod", self._key, "=", revision), put_request(self._key, encode_cursor(cursor))
+        return await client.call(IDEMPOTENT_TXN, txn_request([is_unchanged], [*writes, put]))
 
     async def _is_last_job_open(self, client: AsyncStore, cursor: Cursor) -> bool:
         """A failed job does not count, so that one failure cannot end the schedule."""

@@ -12,17 +12,23 @@ Rules
   * Any other holder asks first. A holder whose clock fits the cursor refuses another clock or timetable, by deleting
     the question. Without a refusal, the asker takes over. So a wrong clock or an old timetable has an effect only
     while no better holder runs, and the next better one takes the schedule back.
-  * If all holders have begun since the last due time, none knows whose clock is right, and a slow clock may refuse a
-    right one. So a refused holder asks again, and adds the jobs that were refused if it takes over.
+  * A holder that has begun since the last due time has seen nothing, so it reads the cursor's timer: a lease that is
+    never renewed. Its remaining TTL tells how much time has passed. A new leader or a restore can only raise that TTL,
+    so the timer may fail to confirm a right clock, but it never confirms a fast one.
+  * Without a timer's word, a slow clock may refuse a right one. So a refused holder asks again, and adds the jobs that
+    were refused if it takes over.
 """
 
+import json
 from collections.abc import Sequence
 from enum import Enum, auto
 from math import inf
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from etcdkit.client.queues.format import MICROSECONDS
-from etcdkit.client.queues.timetable import Timetable
+
+if TYPE_CHECKING:  # a member reads cursors, but has no use for timetables
+    from etcdkit.client.queues.timetable import Timetable
 
 # Clocks agree if they differ by no more than this.
 SKEW: Final = 60 * MICROSECONDS
@@ -34,6 +40,8 @@ ASK_AGAIN_SECONDS_FIRST: Final = 10.0
 ASK_AGAIN_SECONDS_MAX: Final = 600.0
 # It remembers so many refused times. If its clock is the wrong one, so many jobs come early when it takes over.
 ASKED_TIMES_MAX: Final = 16
+# A timer outlasts the next due time by once to twice this time. So a frequent schedule seldom needs a new one.
+TIMER_MARGIN: Final = 600 * MICROSECONDS
 # Beyond that, the two earliest runs are joined.
 RUNS_MAX: Final = 16
 # The order of so many timetables is kept. Any other one counts as older than those.
@@ -47,13 +55,14 @@ class Cursor(NamedTuple):
     due: int  # the last due time; or when the timetable was set
     next: int  # the due time after that
     clock: int  # the time of the holder that wrote `due`
-    runs: list[
-        list[int]
-    ]  # the first and last time of each period that is dealt with, sorted; more than one after a jump
+    # The first and last time of each period that is dealt with, sorted; more than one after a jump.
+    runs: list[list[int]]
     asked_at: int | None = None  # the time of a holder that wants to take over
     asked_for: str = ""  # its timetable
     begun: Sequence[str] = ()  # the timetables with which holders have begun, the newest one last
     job_id: str | None = None  # of the last job, if jobs must not overlap
+    timer: int = 0  # the ID of a lease without keys; 0: none
+    timer_ends: int = 0  # when that lease expires, by a clock that agrees with `clock`
 
     def covers(self, due: int) -> bool:
         """Return whether that time is dealt with."""
@@ -65,6 +74,15 @@ class Cursor(NamedTuple):
     def fits(self, now: int) -> bool:
         """Return whether a clock that shows this time can be right, if the cursor's is and no time was missed."""
         return not self.is_ahead_of(now) and now < self.next + SKEW
+
+    def find_timer_ttl(self) -> int | None:
+        """Return the TTL of a new timer, in seconds; None if the present one lasts long enough."""
+        needed = max(self.next, self.clock) + TIMER_MARGIN
+        return None if self.timer_ends >= needed else (needed + TIMER_MARGIN - self.clock) // MICROSECONDS
+
+    def with_timer(self, lease: int, ttl: int) -> Cursor:
+        """The lease was granted after `clock`."""
+        return self._replace(timer=lease, timer_ends=self.clock + ttl * MICROSECONDS)
 
 
 class Step(NamedTuple):
@@ -95,7 +113,9 @@ class Planner:
         self._timetable = timetable
         self._seen: Cursor | None = None
         self._changed_at = -inf  # when the cursor was last seen to change
-        self._clock_seen_at = 0.0  # when its `clock` was first seen
+        self._clock_seen_at = 0.0  # when its `clock` was first seen; earlier if its timer says so
+        self.timer = 0  # the last one that was read
+        self._timer_ends_at = inf  # when that one expires, at the latest
         self._asked_at: int | None = None
         self._asked_due: int | None = None  # the due time of its last question
         self._asked_times: list[int] = []  # the due times that it has asked for, and that have no job yet; sorted
@@ -134,8 +154,9 @@ class Planner:
                 return Step(cursor._replace(asked_at=None, asked_for=""))
             case State.KEEPING | State.TAKING_OVER:
                 due = min(self._asked_times, default=latest)
-                is_continued = self._agrees(cursor, now, steady) or due == cursor.next
-                return Step(self._moved(cursor, due, now, is_continued=is_continued), due)
+                agrees = self._agrees(cursor, now, steady)
+                moved = self._moved(cursor, due, now, is_continued=agrees or due == cursor.next)
+                return Step(moved._replace(timer=cursor.timer, timer_ends=cursor.timer_ends) if agrees else moved, due)
             case State.ASKING:
                 return Step(seconds=ANSWER_SECONDS - quiet_seconds)
             case State.REFUSED:
@@ -173,9 +194,16 @@ class Planner:
     def _see(self, cursor: Cursor, steady: float) -> None:
         if self._seen is None or cursor.clock != self._seen.clock:
             self._clock_seen_at = steady
+        if cursor.timer and cursor.timer == self.timer:
+            written_at = self._timer_ends_at - (cursor.timer_ends - cursor.clock) / MICROSECONDS
+            self._clock_seen_at = min(self._clock_seen_at, written_at)
         if self._seen is not None and cursor != self._seen:
             self._changed_at = steady
         self._seen = cursor
+
+    def note_timer(self, timer: int, ttl: int, steady: float) -> None:
+        """Call it before a step whose cursor has another `timer`. The TTL of an ended lease is negative."""
+        self.timer, self._timer_ends_at = timer, steady + ttl if ttl >= 0 else inf
 
     def note_written(self, cursor: Cursor) -> None:
         """Call it after each write that is known to have succeeded."""
@@ -212,14 +240,10 @@ def _rank(cursor: Cursor, timetable: str) -> int:
 
 
 def encode_cursor(cursor: Cursor) -> bytes:
-    import json  # late: most programs that import the client do not need it
-
     return json.dumps(cursor._asdict()).encode()
 
 
 def decode_cursor(key: bytes, stored: bytes) -> Cursor:
-    import json
-
     try:
         return Cursor(**{name: field for name, field in json.loads(stored).items() if name in Cursor._fields})
     except ValueError, TypeError, AttributeError:

@@ -16,7 +16,7 @@ from etcdkit.client.queues.format import SCHEDULES, Header, JobPut, now_microsec
 from etcdkit.client.queues.schedule import Cursor, Planner, decode_cursor, encode_cursor
 from etcdkit.client.queues.timetable import Timetable
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
+from etcdkit.client.rpc.request import Operation, compare, put_request, range_request, txn_request, watch_request
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.sync.block_work import BlockWork
 from etcdkit.client.sync.job_admin import QueueAdmin
@@ -25,7 +25,7 @@ from etcdkit.client.sync.lease import RETRY_SECONDS
 from etcdkit.client.sync.runtime import Flag
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
-from etcdkit.client.writes import IDEMPOTENT_TXN
+from etcdkit.client.writes import GRANT, IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
 
 # A holder looks at its clock and at the cursor at least so often: the clock may have been set.
@@ -77,8 +77,9 @@ class Schedule(BlockWork):
             keeper, scope, planner = Keeper(self._client), Scope(self._client), Planner(self._timetable)
             while True:
                 found, cursor = self._read(scope)
-                cursor = planner.begin(cursor, now_microseconds())
-                if cursor is None or self._write(scope, found, cursor):
+                now = now_microseconds()
+                cursor = planner.begin(cursor, now)
+                if cursor is None or self._write(scope, found, cursor, now):
                     break
             self._work = keeper.background(partial(self._run, keeper, planner), f"schedule {self._key!r}")
             self._work.start()
@@ -107,11 +108,14 @@ class Schedule(BlockWork):
 
     def _step(self, client: Store, planner: Planner, stopping: Flag) -> None:
         found, cursor = self._read(client)
+        if cursor is not None and cursor.timer not in (0, planner.timer):
+            timer = client.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=cursor.timer))
+            planner.note_timer(cursor.timer, timer.TTL, monotonic())
         now = now_microseconds()
         step = planner.step(cursor, now, monotonic())
         if step.cursor is None:
             self._wait_change(client, found.header, min(step.seconds, LOOK_SECONDS), stopping)
-        elif not stopping.is_set() and self._write(client, found, step.cursor, step.due):
+        elif not stopping.is_set() and self._write(client, found, step.cursor, now, step.due):
             planner.note_written(step.cursor)
             if cursor is not None and step.due is not None and cursor.is_ahead_of(now):
                 logger().warning("%r was ahead of this clock, and goes on from the present time", self._key)
@@ -120,17 +124,29 @@ class Schedule(BlockWork):
         found = client.call(method.KV_RANGE, range_request(self._key))
         return found, decode_cursor(self._key, found.kvs[0].value) if found.kvs else None
 
-    def _write(self, client: Store, found: rpc.RangeResponse, cursor: Cursor, due: int | None = None) -> bool:
+    def _write(self, client: Store, found: rpc.RangeResponse, cursor: Cursor, now: int, due: int | None = None) -> bool:
         """Write the cursor, and the job of a due time, unless the cursor has changed since `found`."""
-        writes: list[rpc.PutRequest | rpc.TxnRequest] = []
+        writes: list[Operation] = []
         if due is not None and (self._overlap or not self._is_last_job_open(client, cursor)):
             # The id leads to the job, also after a failed attempt has moved it.
             header = Header(None if self._overlap else f"schedule/{self._name}/{due}", due, schedule=self._name)
             cursor = cursor._replace(job_id=header.id)
             writes.append(JobPut(self._prefix, self._value, header).build_at(found.header.revision))
-        writes.append(put_request(self._key, encode_cursor(cursor)))
-        is_unchanged = compare("mod", self._key, "=", found.kvs[0].mod_revision if found.kvs else 0)
-        return (client.call(IDEMPOTENT_TXN, txn_request([is_unchanged], writes))).succeeded
+        response = self._replace(client, found.kvs[0].mod_revision if found.kvs else 0, cursor, *writes)
+        if response.succeeded and cursor.clock == now:
+            self._maybe_start_timer(client, response.header.revision, cursor)
+        return response.succeeded
+
+    def _maybe_start_timer(self, client: Store, revision: int, cursor: Cursor) -> None:
+        """For a cursor that has this holder's clock. It is a second write, so that only one holder grants a lease."""
+        if (ttl := cursor.find_timer_ttl()) is not None:
+            with suppress(EtcdError):  # the schedule also works without a timer
+                lease = client.call(GRANT, rpc.LeaseGrantRequest(TTL=ttl))
+                self._replace(client, revision, cursor.with_timer(lease.ID, ttl))
+
+    def _replace(self, client: Store, revision: int, cursor: Cursor, *writes: Operation) -> rpc.TxnResponse:
+        is_unchanged, put = compare("mod", self._key, "=", revision), put_request(self._key, encode_cursor(cursor))
+        return client.call(IDEMPOTENT_TXN, txn_request([is_unchanged], [*writes, put]))
 
     def _is_last_job_open(self, client: Store, cursor: Cursor) -> bool:
         """A failed job does not count, so that one failure cannot end the schedule."""
