@@ -1,5 +1,6 @@
 """Keys become a model, and no error shows a value."""
 
+import json
 import traceback
 from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
@@ -162,6 +163,9 @@ def split_commas(value):
 
 
 Commas = Annotated[list[str], pydantic.BeforeValidator(split_commas)]
+Entries = Annotated[list[int], pydantic.BeforeValidator(lambda entries: list(entries.values()))]
+Unchecked = Annotated[object, pydantic.PlainValidator(lambda data: data)]
+Pause = Annotated[timedelta, pydantic.PlainValidator(lambda data: timedelta(minutes=int(data["minutes"])))]
 Level = Enum("Level", "LOW HIGH")
 
 
@@ -193,6 +197,11 @@ Level = Enum("Level", "LOW HIGH")
         (Commas, '["a", "b"]', ["a", "b"]),
         (Commas, "a,b\n", ["a", "b"]),
         (tuple[int, str], '[1, "a"]', (1, "a")),
+        (tuple[()], "[]", ()),
+        (Pause, '{"minutes": 2}', timedelta(minutes=2)),
+        (Unchecked, '{"a": 1}', '{"a": 1}'),
+        (Entries, '{"a": 1}', [1]),
+        (Annotated[list[int], pydantic.BeforeValidator(json.loads)], "[1]", [1]),
         (frozenset[int], "[1]", frozenset([1])),
         (Any, '{"a": ["30s"]}', {"a": ["30s"]}),
         (Any, "['a']", "['a']"),
@@ -202,6 +211,25 @@ Level = Enum("Level", "LOW HIGH")
 def test_a_value_is_read_as_people_type_it(kind, text, expected):
     value = read(kind, text)
     assert value == expected and type(value) is type(expected)
+
+
+@pytest.mark.parametrize(
+    ("kind", "values", "expected"),
+    [
+        (Entries, {"field/b": "2\n", "field/a": "1"}, [1, 2]),
+        (Pause, {"field/minutes": "2"}, timedelta(minutes=2)),
+        (Unchecked, {"field/a/b": "[1]", "field/c": "2"}, {"a": {"b": "[1]"}, "c": "2"}),
+        (Annotated[int, pydantic.BeforeValidator(int)], {"field": "1", "field/old": "2"}, 1),
+        (pydantic.AnyUrl | None, {"field/old": "2"}, None),
+    ],
+)
+def test_a_validator_of_the_program_gets_the_keys_below_its_field(kind, values, expected):
+    assert convert(pydantic.create_model("One", field=(kind, None)), values).field == expected
+
+
+def test_json_with_a_wrong_item_is_not_split_as_a_text():
+    with pytest.raises(InvalidSettings, match="valid string"):
+        read(Commas, '["a", 2]')
 
 
 @pytest.mark.parametrize("kind", [list[str] | str, Commas])

@@ -3,13 +3,19 @@
 No error shows a value, or has a cause that does: a value may be a secret.
 """
 
+# pydantic is an extra, and takes longer to import than the client.
+__lazy_modules__ = ["etcdkit.client.models.problems", "pydantic"]
+
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
 from typing import Final
 
+from pydantic import BaseModel, TypeAdapter, ValidationError
+
 from etcdkit.client.errors import InvalidSettings
 from etcdkit.client.log import visible_logger
+from etcdkit.client.models.problems import describe_all
 from etcdkit.client.models.reader import Folder, Key, Reader, nest
 from etcdkit.client.models.shape import Shape, spell
 
@@ -23,12 +29,12 @@ class Converter[Model]:
 
     def __init__(self, model: type[Model], prefix: str) -> None:
         try:
-            import pydantic  # late, because it is an extra, and takes longer to import than the client
+            base = BaseModel
         except ModuleNotFoundError:
             raise ModuleNotFoundError("client.settings needs pydantic: install etcdkit's extra `settings`") from None
-        if not isinstance(model, type) or not (is_dataclass(model) or issubclass(model, pydantic.BaseModel)):
+        if not isinstance(model, type) or not (is_dataclass(model) or issubclass(model, base)):
             raise TypeError("the model must be a class: a dataclass, or a subclass of pydantic.BaseModel")
-        self._adapter: pydantic.TypeAdapter[Model] = pydantic.TypeAdapter(model)
+        self._adapter: TypeAdapter[Model] = TypeAdapter(model)
         self._adapter.rebuild()  # a model may put that off until its first use
         self._shape = Shape(self._adapter.core_schema, {})
         self._reads_variables = hasattr(model, "settings_customise_sources")  # a BaseSettings
@@ -37,10 +43,6 @@ class Converter[Model]:
 
     def convert(self, values: Mapping[str, bytes]) -> Model:
         """Raise InvalidSettings. The names of the values are keys without the prefix."""
-        from pydantic import ValidationError
-
-        from etcdkit.client.models.problems import describe_all
-
         reader = Reader()
         data = self._read(reader, nest(values))
         self._warn_of(reader.misspelled)

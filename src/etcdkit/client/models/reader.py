@@ -3,11 +3,16 @@
 Rules
   * The key `db/port` is the field `db.port`. A key without a field is left out.
   * A value is JSON if its field can be a collection or a model, and it is such an array or object.
+  * A field with a validator of the program may take other forms than its type does. It gets the keys below it as a
+    dictionary. It gets JSON parsed or as text, whichever it accepts.
   * A text keeps its bytes. All other values lose their final line end, which `echo` and editors add.
   * What the data does not say of a nested model comes from its field's default. So do the other entries of a
     dictionary whose entries are separate keys. One key never resets its neighbours.
 """
 
+__lazy_modules__ = ["json"]
+
+import json
 import re
 from collections.abc import Mapping
 from contextlib import suppress
@@ -19,7 +24,7 @@ from etcdkit.base.go.text import GoError
 from etcdkit.client.models.shape import Field, Model, Shape, spell
 
 # A key, or a folder, that gives its field no value.
-NOTHING: Final = object()
+NOTHING: Final = sentinel("NOTHING")
 # Deeper folders stay in the last name, so that a key with thousands of slashes cannot exhaust the stack.
 DEPTH_MAX: Final = 64
 CLASH_TEXT: Final = "it has a value, and also keys below it"
@@ -27,6 +32,7 @@ NO_FOLDER_TEXT: Final = "Input should be one key, without keys below it"
 BROKEN_JSON_TEXT: Final = 'Input should be valid JSON, with double quotes, such as ["a", "b"] or {"a": 1}'
 # `[::1]:80` and `{name}` are ordinary texts, but this was meant as JSON.
 _MEANT_AS_JSON: Final = re.compile(r"""\s*[\[{]\s*["']""")
+_TEXT: Final = Shape({"type": "str"}, {})
 _SECONDS: Final = re.compile(r"-?\d+(\.\d+)?")
 
 
@@ -120,12 +126,32 @@ class Reader:
             default = default if isinstance(default, model.kind) else None
             data = self.read_fields(folder, model, default)
             return _complete(data, model, default) if data else NOTHING
+        if shape.has_own_validator and (folder.value is None or shape.items is not None):
+            return self._read_for_validator(folder, shape.items or _TEXT)
         # `hosts/0` was meant for the list, so the model must refuse it. `port/old` is a key without a field.
         return NOTHING if shape.items is None else Folder()
 
-    def _read_text(self, name: str, text: str, shape: Shape, default: object) -> object:
-        import json  # late: most programs that import the client do not need it
+    def _read_for_validator(self, folder: Key, shape: Shape) -> Folder:
+        """Return all keys of the folder, in their order. `shape` is that of its entries."""
+        data = Folder()
+        for name, key in sorted(folder.below.items()):
+            if key.below and key.value is not None:
+                self.problems[key.name] = CLASH_TEXT
+            data[name] = self._read_for_validator(key, _TEXT) if key.below else self._read_key(key, shape, None)
+        return data
 
+    def _read_text(self, name: str, text: str, shape: Shape, default: object) -> object:
+        value = self._read_by_type(name, text, shape, default)
+        if shape.has_own_validator and text.lstrip().startswith(("[", "{")) and not shape.accepts(value):
+            with suppress(ValueError, RecursionError):
+                if isinstance(value, str):
+                    return json.loads(text)
+                # The validator parses JSON itself. One that also takes broken JSON would only cut the text in pieces.
+                if shape.accepts(text) and not shape.accepts(text.rstrip()[:-1]):
+                    return text
+        return value
+
+    def _read_by_type(self, name: str, text: str, shape: Shape, default: object) -> object:
         openings = ("[" if shape.items else "") + ("{" if shape.values or shape.models else "")
         if text.lstrip().startswith(tuple(openings)):
             try:

@@ -3,19 +3,26 @@
 They come from pydantic's core schema, in which aliases, generics and forward references are resolved already.
 """
 
+__lazy_modules__ = ["pydantic_core"]  # it is an extra
+
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from copy import deepcopy
 from dataclasses import dataclass
 from enum import Enum
 from functools import cached_property
 from os import PathLike
 from typing import Any, Final
 
+from pydantic_core import SchemaValidator
+
 type Schema = Mapping[str, Any]
 
 ANY: Final[Schema] = {"type": "any"}
 _ARRAYS: Final = ("list", "set", "frozenset", "deque", "generator", "tuple", "named-tuple")
 _MAPPINGS: Final = ("dict", "ordered-dict", "frozendict", "counter")
+# Validators that get the data before the type does.
+_FIRST_VALIDATORS: Final = ("function-before", "function-wrap", "function-plain")
 _MODELS: Final = ("model-fields", "dataclass-args", "typed-dict", "named-tuple")
 # Schemas that only wrap another one, and where they keep it. The data that we pass is like that of JSON.
 _WRAPPED_IN: Final = {
@@ -99,14 +106,28 @@ class Shape:
         """The shape of a dictionary's values; None if it cannot be a dictionary."""
         return self._find_inner(_MAPPINGS, "values_schema")
 
+    @cached_property
+    def has_own_validator(self) -> bool:
+        """Whether the program's code gets the data first, so that the type does not say which forms it accepts."""
+        return any(_is_own_validator(schema) for schema, _ in self._layers)
+
     def changes(self, value: object) -> bool:
         """Return whether its validation turns the value into another one."""
-        from pydantic_core import SchemaValidator
-
-        schema: Any = {"type": "definitions", "schema": self._schema, "definitions": list(self._definitions.values())}
         with suppress(Exception):  # it may need the other fields; the validation of the model reports a real refusal
-            return bool(SchemaValidator(schema).validate_python(value) != value)
+            return bool(self._validate(value) != value)
         return False
+
+    def accepts(self, value: object) -> bool:
+        """Return whether the value is valid without the other fields."""
+        try:
+            self._validate(deepcopy(value))  # a validator may change its argument
+        except Exception:
+            return False
+        return True
+
+    def _validate(self, value: object) -> object:
+        schema: Any = {"type": "definitions", "schema": self._schema, "definitions": list(self._definitions.values())}
+        return SchemaValidator(schema).validate_python(value, strict=False)
 
     def find_choice(self, text: str) -> list[object]:
         """Return the choices that are written so: at most one. A text that is a choice itself comes first."""
@@ -117,22 +138,27 @@ class Shape:
         found: list[Schema] = []
         for schema, _ in self._members:
             if schema["type"] in (*types, "any"):
-                inner = schema.get(name, ANY)
+                inner = schema.get(name) or ANY  # that of `tuple[()]` is empty
                 found += inner if isinstance(inner, list) else [inner]  # a tuple has one for each position
         return Shape({"type": "union", "choices": found}, self._definitions) if found else None
 
     @cached_property
     def _members(self) -> list[tuple[Schema, Schema]]:
+        return [(schema, owner) for schema, owner in self._layers if schema["type"] not in _WRAPPED_IN]
+
+    @cached_property
+    def _layers(self) -> list[tuple[Schema, Schema]]:
         return list(self._list_members(self._schema, self._schema))
 
     def _list_members(self, schema: Schema, owner: Schema) -> Iterator[tuple[Schema, Schema]]:
-        """Yield each member of a union without its wrappers, and the closest schema that has a configuration."""
+        """Yield each member of a union and its wrappers, with the closest schema that has a configuration."""
         kind = schema["type"]
         owner = schema if kind in ("model", "dataclass", "typed-dict", "named-tuple") else owner
         self._definitions.update((each["ref"], each) for each in schema.get("definitions", ()))
         if _is_path(schema):  # pydantic reads it as a text, but a line end is no part of it
             yield {"type": "path"}, owner
         elif kind in _WRAPPED_IN:
+            yield schema, owner
             yield from self._list_members(schema[_WRAPPED_IN[kind]], owner)
         elif kind == "definition-ref":
             yield from self._list_members(self._definitions[schema["schema_ref"]], owner)
@@ -143,6 +169,13 @@ class Shape:
                 yield from self._list_members(choice[0] if isinstance(choice, tuple) else choice, owner)
         else:
             yield schema, owner
+
+
+def _is_own_validator(schema: Schema) -> bool:
+    """pydantic builds some types from validators, too: a URL, for example."""
+    if schema["type"] not in _FIRST_VALIDATORS:
+        return False
+    return not str(getattr(schema["function"]["function"], "__module__", "")).startswith("pydantic.")
 
 
 def _is_path(schema: Schema) -> bool:
