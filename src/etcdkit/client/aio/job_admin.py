@@ -57,11 +57,7 @@ COUNT_PAGE_KEYS: Final = 10_000
 LIST_PAGE_KEYS: Final = 1_000
 # Each may have a value of a megabyte.
 LIST_PAGE_JOBS: Final = 32
-FOLDERS: Final[dict[JobState, tuple[bytes, ...]]] = {
-    "waiting": (DELAYED, JOBS),
-    "delayed": (DELAYED,),
-    "failed": (FAILED,),
-}
+FOLDERS: Final = frozendict(waiting=(DELAYED, JOBS), delayed=(DELAYED,), failed=(FAILED,))
 # The groups are the name of the queue, and the folder of a job.
 QUEUE_KEY: Final = re.compile(
     rb"(.*)/(?:(%s|%s|%s)%s|%s|%s.*)" % (JOBS, DELAYED, FAILED, JOB_NAME.pattern, PAUSED, SCHEDULES), re.DOTALL

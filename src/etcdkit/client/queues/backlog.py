@@ -167,7 +167,7 @@ class Backlog:
         self._writers_until = monotonic() + CROWDED_SECONDS
 
 
-Backlogs = dict[tuple[int, bytes, int], Backlog]
+type Backlogs = dict[tuple[int, bytes, int], Backlog]
 
 
 def get_backlog(backlogs: Backlogs, prefix: bytes, ttl: int) -> Backlog:

@@ -1,9 +1,15 @@
 """The due times of a schedule, in microseconds since 1970."""
 
+# cronsim is an extra, and zoneinfo is slow to import.
+__lazy_modules__ = ["cronsim", "zoneinfo"]
+
 import re
 from bisect import bisect_right
 from datetime import UTC, datetime, tzinfo
 from typing import Final, Protocol
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+
+from cronsim import CronSim, CronSimError
 
 from etcdkit.client.durations import Duration, to_seconds
 from etcdkit.client.queues.format import MICROSECONDS
@@ -13,15 +19,17 @@ EVERY_SECONDS_MAX: Final = 100 * 365 * 86_400
 # No cron expression has a longer gap: 29 February falls on each day of the week within 40 years.
 CRON_GAP_SECONDS_MAX: Final = 41 * 366 * 86_400
 CRON_FIELDS: Final = 5
-CRON_NICKNAMES: Final = {
-    "@hourly": "0 * * * *",
-    "@daily": "0 0 * * *",
-    "@midnight": "0 0 * * *",
-    "@weekly": "0 0 * * 0",
-    "@monthly": "0 0 1 * *",
-    "@yearly": "0 0 1 1 *",
-    "@annually": "0 0 1 1 *",
-}
+CRON_NICKNAMES: Final = frozendict(
+    {
+        "@hourly": "0 * * * *",
+        "@daily": "0 0 * * *",
+        "@midnight": "0 0 * * *",
+        "@weekly": "0 0 * * 0",
+        "@monthly": "0 0 1 * *",
+        "@yearly": "0 0 1 1 *",
+        "@annually": "0 0 1 1 *",
+    }
+)
 # Sunday is both 0 and 7. At the end of a range that begins on another day, it is 7.
 _RANGE_TO_SUNDAY: Final = re.compile(r"(?i)\b(mon|tue|wed|thu|fri|sat|[1-6])-(sun|0)\b")
 
@@ -55,10 +63,9 @@ class Cron:
 
     def __init__(self, expression: str, zone: tzinfo) -> None:
         try:
-            from cronsim import CronSim, CronSimError
+            self._times = CronSim
         except ModuleNotFoundError:
             raise ModuleNotFoundError("cron= needs the package cronsim: install etcdkit with its extra cron") from None
-        self._times = CronSim
         self._expression = _normalize(expression)
         self._zone = zone
         self.text = f"{self._expression} in {zone}"
@@ -110,8 +117,6 @@ def make_timetable(every: Duration | None, cron: str | None, timezone: str | tzi
     if isinstance(timezone, tzinfo) and isinstance(name := getattr(timezone, "zone", None), str):
         timezone = name
     if isinstance(timezone, str):
-        from zoneinfo import ZoneInfo, ZoneInfoNotFoundError  # late: it is slow to import
-
         try:
             timezone = ZoneInfo(timezone)
         except ZoneInfoNotFoundError, ValueError, OSError:
