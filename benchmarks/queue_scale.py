@@ -5,11 +5,14 @@ python -m benchmarks.queue_scale [--jobs 100000] [--workers 200]
 
 import argparse
 import asyncio
+import json
 import time
+from base64 import b64encode
 from collections.abc import Callable
 from contextlib import AsyncExitStack
 from itertools import islice
 from typing import Final
+from urllib.request import Request, urlopen
 
 from etcdkit import AsyncClient, AsyncJob, Client
 from etcdkit.testing import EtcdServer
@@ -21,8 +24,15 @@ SINGLE_JOBS: Final = 10
 QUIET_SECONDS: Final = 1.0
 
 
-def time_reads(client: Client, jobs: int) -> None:
-    queue = client.queue("long")
+def ask_dashboard(endpoint: str, operation: str, **fields: str) -> bytes:
+    """Send a request as the dashboard's page does."""
+    url, headers = f"http://{endpoint}/dashboard/api/{operation}", {"X-Etcd-Dashboard": "1"}
+    with urlopen(Request(url, json.dumps(fields).encode(), headers), timeout=TIMEOUT_SECONDS) as response:
+        return bytes(response.read())
+
+
+def time_reads(client: Client, endpoint: str, jobs: int) -> None:
+    queue, field = client.queue("long"), b64encode(b"long").decode()
     for _ in range(jobs // BULK_JOBS):
         client.txn().then(*(queue.put_operation("x" * 200) for _ in range(BULK_JOBS))).commit()
     queue.put("", id="last")
@@ -31,6 +41,9 @@ def time_reads(client: Client, jobs: int) -> None:
         "get(id)": lambda: queue.get("last"),
         "the first 50 of jobs()": lambda: list(islice(queue.jobs("waiting"), 50)),
         "all of jobs()": lambda: list(queue.jobs("waiting")),
+        "the dashboard's list of queues": lambda: ask_dashboard(endpoint, "queues"),
+        "the dashboard's counts": lambda: ask_dashboard(endpoint, "queue", queue=field),
+        "the dashboard's first page of jobs": lambda: ask_dashboard(endpoint, "jobs", queue=field, state="waiting"),
     }
     for name, read in reads.items():
         began_at = time.perf_counter()
@@ -67,7 +80,7 @@ def main() -> None:
     arguments = parser.parse_args()
     with EtcdServer() as server, server.client(timeout=TIMEOUT_SECONDS) as client:
         asyncio.run(count_entries(server.endpoint, arguments.workers))
-        time_reads(client, arguments.jobs)
+        time_reads(client, server.endpoint, arguments.jobs)
 
 
 if __name__ == "__main__":
