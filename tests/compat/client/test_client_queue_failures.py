@@ -7,9 +7,10 @@ from contextlib import contextmanager, nullcontext
 
 import pytest
 
-from etcdkit import AsyncClient, LeaseLost, QueueEmpty
+from etcdkit import AsyncClient, LeaseLost, QueueEmpty, delete
 from etcdkit.client.core.holder import default_holder
 from etcdkit.client.queues.tracebacks import TRACEBACK_BYTES_MAX
+from etcdkit.client.sync.job_claims import claim_job
 from tests.compat.client.queue_steps import TTL, take
 from tests.support.client_halves import beside, block, done, enter, in_loop, leave, listed
 from tests.support.patience import PATIENCE_SECONDS
@@ -175,6 +176,21 @@ def test_the_extra_attempt_bars_other_jobs_and_can_be_given_back(other):
             threads.submit(asyncio.run, take(other.queue("second"), 0)).result()
         job.give_back(delay=0.01)
     assert asyncio.run(take(queue)) == "a"
+
+
+def test_a_worker_that_is_overtaken_learns_to_claim_further_ahead(other, monkeypatch):
+    def overtake_and_claim(*arguments, **options):
+        claims.append(arguments)
+        other.txn().then(*(delete(kv.key) for kv in list(other.scan("q/jobs/"))[:5])).commit()
+        return claim_job(*arguments, **options)
+
+    queue, claims = other.queue("q", ttl=TTL), []
+    other.txn().then(*(queue.put_operation("a") for _ in range(60))).commit()
+    monkeypatch.setattr("etcdkit.client.queues.backlog.CROWDED_SECONDS", TTL)
+    monkeypatch.setattr("etcdkit.client.sync.jobs.claim_job", overtake_and_claim)
+    asyncio.run(take(queue))
+    claims.clear()
+    assert [asyncio.run(take(queue)) for _ in range(4)] == ["a"] * 4 and len(claims) == 4
 
 
 def test_a_busy_worker_lets_go_of_a_claim_that_a_restore_has_brought_back(other):

@@ -152,8 +152,8 @@ class AsyncQueueAdmin:
         return None
 
     async def _read(self, *requests: rpc.RangeRequest) -> tuple[int, list[rpc.RangeResponse]]:
-        answer = await self._send(method.KV_TXN_READ, txn_request([], requests))
-        return answer.header.revision, [response.response_range for response in answer.responses]
+        response = await self._send(method.KV_TXN_READ, txn_request([], requests))
+        return response.header.revision, [part.response_range for part in response.responses]
 
     def _claims_request(self) -> rpc.RangeRequest:
         return range_request(self._prefix + TAKEN, prefix=True)
@@ -245,10 +245,10 @@ class AsyncQueueAdmin:
         claim = self._prefix + TAKEN + name_of(job._key)
         is_free = compare("version", job._key, ">", 0), compare("version", claim, "=", 0)
         request = txn_request(is_free, [delete_request(job._key, prefix=True), *writes], [range_request(claim)])
-        answer = await self._send(method.KV_TXN, request)
-        if not answer.succeeded and any(kv.lease for kv in answer.responses[0].response_range.kvs):
+        response = await self._send(method.KV_TXN, request)
+        if not response.succeeded and any(kv.lease for kv in response.responses[0].response_range.kvs):
             raise JobRunning
-        return answer.succeeded
+        return response.succeeded
 
 
 class _QueueKeyReader(PrefixReader[re.Match[bytes]]):
@@ -256,13 +256,13 @@ class _QueueKeyReader(PrefixReader[re.Match[bytes]]):
 
     keys_only = True
 
-    def take(self, answer: rpc.RangeResponse) -> list[re.Match[bytes]]:
-        keys = [kv.key for kv in answer.kvs]
+    def take(self, response: rpc.RangeResponse) -> list[re.Match[bytes]]:
+        keys = [kv.key for kv in response.kvs]
         found = [match for key in keys if (match := QUEUE_KEY.fullmatch(key))]
         following = keys[-1] + ZERO_BYTE if keys else self.start
         if found and found[-1][2]:
             following = max(following, found[-1][1] + b"/" + found[-1][2] + NUMBERS_END)
-        self._advance(answer, keys, following, 2 * len(keys))
+        self._advance(response, keys, following, 2 * len(keys))
         return found
 
 

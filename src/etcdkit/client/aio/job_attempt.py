@@ -28,7 +28,7 @@ from etcdkit.client.queues.format import name_of
 LOGGER_NAME: Final = "etcdkit.worker"
 # How often it looks whether a running job was lost or recalled. That costs no request.
 LOOK_SECONDS: Final = 0.1
-# A cancelled handler gets so long for its clean-up, before its job is free for other workers.
+# A cancelled handler gets this long for its clean-up, before its job is free for other workers.
 CANCEL_SECONDS: Final = 1.0
 OUTAGE_PAUSE_SECONDS: Final = 2.0
 

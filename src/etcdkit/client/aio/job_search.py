@@ -37,7 +37,7 @@ from etcdkit.client.queues.quarantine import Quarantine
 from etcdkit.client.rpc.request import range_request, watch_request
 from etcdkit.pb import rpc_pb2 as rpc
 
-# Beside other workers, a claim tries one free job for each, up to so many. Each counts thrice for --max-txn-ops.
+# Beside other workers, a claim tries one free job for each, up to this many. Each counts thrice for --max-txn-ops.
 CANDIDATES: Final = 16
 # The random pause is below STEP * ln(CROWD), 0.48 s. Its density grows by the factor e with each step, so the number of
 # workers whose pauses end while the first claim is under way hardly depends on how many there are, up to CROWD.
@@ -106,7 +106,8 @@ class AsyncJobSearch:
             taken = self._note_claims(claimed, header.revision, began_at)
             for scan, page in zip(scans, pages, strict=True):
                 scan.take(page, taken, header.revision, skips_suspects=skips_suspects)
-        self._choose(jobs, delayed, now, min(len(taken) + 2, CANDIDATES))
+        # Short jobs leave few claims to see, however many workers there are.
+        self._choose(jobs, delayed, now, min(max(len(taken), round(backlog.overtaken)) + 2, CANDIDATES))
         return headers[0]
 
     def release(self) -> None:

@@ -45,7 +45,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 RETRY_SECONDS: Final = 1.0
 # How often `wait` looks for a signal. The system may give it to any thread, which does not wake the main one.
 SIGNAL_LOOK_SECONDS: Final = 0.2
-# After `grace`, the end of the block waits so long for the jobs to be given back.
+# After `grace`, the end of the block waits this long for the jobs to be given back.
 RECALL_SECONDS: Final = CANCEL_SECONDS + END_SECONDS
 # Those in a block, by their identities. The pytest fixtures end what a test leaves open.
 OPEN: WeakValueDictionary[int, AsyncWorker] = WeakValueDictionary()

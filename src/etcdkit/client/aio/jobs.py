@@ -249,8 +249,10 @@ class AsyncJob(AsyncHold):
                 self._job, (self._header, self._value) = job.key, decode(job.key, job.value)
                 self._attempt = self._header.attempts + claim.job.count - 1
                 self._backlog.note_claim(name_of(job.key), claim.revision)
+                self._backlog.note_overtaken(search.free.index(job.key))
                 return self._prefix + TAKEN + name_of(job.key), claim.revision
             self._backlog.note_rival()
+            self._backlog.note_overtaken(2 * len(search.free))  # a guess: at least all of them
             if monotonic() >= self._claims_until:
                 break
             await search.read_free(wait)
@@ -411,11 +413,11 @@ class AsyncJob(AsyncHold):
         removal, job = await self._removal(), range_request(self._job, count_only=True)
         was_lost, self._deletes_key = self.lost.is_set(), True
         request = txn_request([self.is_held.build(self._client.space)], removal, [job])
-        answer = await self._client.call(IDEMPOTENT_TXN, request)
+        response = await self._client.call(IDEMPOTENT_TXN, request)
         # If the job is gone while the lease lives, an earlier attempt of this call has removed it.
-        if not answer.succeeded and (
+        if not response.succeeded and (
             was_lost
-            or answer.responses[0].response_range.count
+            or response.responses[0].response_range.count
             or (await self._client.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=self._lease.id))).TTL
             < 0
         ):

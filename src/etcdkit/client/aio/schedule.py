@@ -27,7 +27,7 @@ from etcdkit.client.rpc.request import Operation, compare, put_request, range_re
 from etcdkit.client.writes import GRANT, IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
 
-# A holder looks at its clock and at the cursor at least so often: the clock may have been set.
+# A holder looks at its clock and at the cursor at least this often: the clock may have been set.
 LOOK_SECONDS: Final = 10.0
 # Those in a block, by process, client and key. The pytest fixtures end what a test leaves open.
 OPEN: WeakValueDictionary[tuple[int, int, bytes], AsyncSchedule] = WeakValueDictionary()

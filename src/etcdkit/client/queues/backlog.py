@@ -30,16 +30,18 @@ from etcdkit.client.queues.format import DELAYED, JOB_NAME, JOBS, NUMBERS_END, c
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
-# A client remembers so many queues.
+# A client remembers this many queues.
 QUEUES_MAX: Final = 256
-# A page serves so many takes, for so long: a job that returns or falls due meanwhile is passed by.
+# A page serves this many takes, for this long: a job that returns or falls due meanwhile is passed by.
 PAGE_JOBS: Final = 64
 PAGE_SECONDS: Final = 0.1
 PAGE_KEYS_MAX: Final = 1_000
 HORIZON_GROWTH: Final = 8
-# After a sign of another worker, or of another writer, the client expects more of them for so long.
+# After a sign of another worker, or of another writer, the client expects more of them for this long.
 CROWDED_SECONDS: Final = 1.0
-# The other workers of a client leave a job alone for so long while one of them claims it.
+# A claim that finds no job costs a log entry and a read. So the chain of claims shrinks slowly, by this factor.
+OVERTAKEN_DECAY: Final = 0.95
+# The other workers of a client leave a job alone for this long while one of them claims it.
 CLAIMING_SECONDS: Final = 1.0
 
 
@@ -73,6 +75,7 @@ class Backlog:
         # Its last claims: the name of the job, the revision, and when the claim was noted.
         self._claimed: deque[tuple[bytes, int, float]] = deque(maxlen=PAGE_JOBS)
         self._crowded_until = 0.0
+        self.overtaken = 0.0  # the recent maximum of `note_overtaken`
         self._leads = False
         self._spare_leases: deque[SpareLease] = deque()
         self._id_lease = (0, 0, 0.0)  # its id, for how long it keeps ids, and until when it gets more of them
@@ -112,6 +115,10 @@ class Backlog:
 
     def note_rival(self) -> None:
         self._crowded_until = monotonic() + CROWDED_SECONDS
+
+    def note_overtaken(self, jobs: int) -> None:
+        """Other workers have taken this many jobs between a read and its claim."""
+        self.overtaken = max(jobs, self.overtaken * OVERTAKEN_DECAY)
 
     def note_claim(self, name: bytes, revision: int) -> None:
         self._claimed.append((name, revision, monotonic()))

@@ -176,5 +176,5 @@ class JobPut:
         assert self.id_key is not None
         return txn_request([compare("version", self.id_key, "<", 0)], [])
 
-    def read(self, answer: rpc.ResponseOp, space: Space) -> bool:
-        return self._header.id is None or rpc.TxnResponse.FromString(answer.response_txn).succeeded
+    def read(self, response: rpc.ResponseOp, space: Space) -> bool:
+        return self._header.id is None or rpc.TxnResponse.FromString(response.response_txn).succeeded

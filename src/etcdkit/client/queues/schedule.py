@@ -32,19 +32,19 @@ if TYPE_CHECKING:  # a member reads cursors, but has no use for timetables
 
 # Clocks agree if they differ by no more than this.
 SKEW: Final = 60 * MICROSECONDS
-# A holder asks only if the cursor has not changed for so long, and then waits so long for a refusal.
+# A holder asks only if the cursor has not changed for this long, and then waits this long for a refusal.
 QUIET_SECONDS: Final = 1.0
 ANSWER_SECONDS: Final = 2.0
 # A refused holder asks again after a pause, which doubles up to the limit: a fast clock is refused for ever.
 ASK_AGAIN_SECONDS_FIRST: Final = 10.0
 ASK_AGAIN_SECONDS_MAX: Final = 600.0
-# It remembers so many refused times. If its clock is the wrong one, so many jobs come early when it takes over.
+# It remembers this many refused times. If its clock is the wrong one, this many jobs come early when it takes over.
 ASKED_TIMES_MAX: Final = 16
 # A timer outlasts the next due time by once to twice this time. So a frequent schedule seldom needs a new one.
 TIMER_MARGIN: Final = 600 * MICROSECONDS
 # Beyond that, the two earliest runs are joined.
 RUNS_MAX: Final = 16
-# The order of so many timetables is kept. Any other one counts as older than those.
+# The order of this many timetables is kept. Any other one counts as older than those.
 TIMETABLES_MAX: Final = 8
 
 

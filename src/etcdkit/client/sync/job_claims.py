@@ -112,25 +112,27 @@ def claim_job(
         [compare("version", counter, "=", lease.chains), compare("version", prefix + PAUSED, "=", 0)]
     )
     lease.unbegun = keys.copy()
-    answer = wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+    response = wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
     lease.chains += is_chain
-    if answer.succeeded:
-        found = _read_chain(answer) if is_chain else Claim(answer.header.revision, answer.responses[-1].response_range)
+    if response.succeeded and is_chain:
+        found = _read_chain(response)
+    elif response.succeeded:
+        found = Claim(response.header.revision, response.responses[-1].response_range)
     else:
         found = _find_claim(wait, prefix, keys, lease.id)
     if found is None:
         lease.unbegun = []
-        if not answer.succeeded:  # a late copy could succeed, and a chain's count may never fit again
+        if not response.succeeded:  # a late copy could succeed, and a chain's count may never fit again
             raise LeaseLost
     return found
 
 
-def _read_chain(answer: rpc.TxnResponse) -> Claim | None:
-    link = answer
+def _read_chain(response: rpc.TxnResponse) -> Claim | None:
+    link = response
     while link.responses:
         link = rpc.TxnResponse.FromString(link.responses[-1].response_txn)
         if link.succeeded:
-            return Claim(answer.header.revision, link.responses[-1].response_range)
+            return Claim(response.header.revision, link.responses[-1].response_range)
     return None
 
 

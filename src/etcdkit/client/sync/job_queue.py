@@ -81,17 +81,17 @@ class JobQueue:
         job, scope = self._job_put(value, id, delay), Scope(self._client)
         if not (when is None or isinstance(when, Condition)):
             raise TypeError(f"when takes a condition such as lock.is_held, not {type(when).__name__}")
-        answer = None if when is not None or job.delay_seconds else self._put_after_last(scope, job, timeout)
-        if answer is None:
+        response = None if when is not None or job.delay_seconds else self._put_after_last(scope, job, timeout)
+        if response is None:
             revision = read_revision(scope, [job], timeout)
             request = txn_request([] if when is None else [when.build(scope.space)], [job.build_at(revision)])
-            answer = scope.call(method.KV_TXN, request, timeout=timeout)
-        if not answer.succeeded:
+            response = scope.call(method.KV_TXN, request, timeout=timeout)
+        if not response.succeeded:
             if isinstance(when, IsHeld):
                 raise LeaseLost("it is not held any more: nothing was written")
             raise Conflict("the condition does not hold: nothing was written")
-        self._backlog.note_put(answer.header.revision)
-        return job.read(answer.responses[0], scope.space)
+        self._backlog.note_put(response.header.revision)
+        return job.read(response.responses[0], scope.space)
 
     def _put_after_last(self, scope: Scope, job: JobPut, timeout: CallTimeout) -> rpc.TxnResponse | None:
         """Save a read: the revision of the last put will do, unless another job has that or a later one."""
@@ -99,10 +99,10 @@ class JobQueue:
             return None
         is_last = compare("version", b"%s%s%019d" % (self._prefix, JOBS, revision), "=", 0)
         is_last.range_end = self._prefix + JOBS + NUMBERS_END
-        answer = scope.call(method.KV_TXN, txn_request([is_last], [job.build_at(revision)]), timeout=timeout)
-        if not answer.succeeded:
+        response = scope.call(method.KV_TXN, txn_request([is_last], [job.build_at(revision)]), timeout=timeout)
+        if not response.succeeded:
             self._backlog.note_other_writer()
-        return answer if answer.succeeded else None
+        return response if response.succeeded else None
 
     def put_operation(self, value: Text, *, id: str | None = None, delay: Duration = 0) -> Operation:
         """Return `put` as an operation for a transaction or for `job.finish`, with the same result.

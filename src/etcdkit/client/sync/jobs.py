@@ -250,8 +250,10 @@ class Job(Hold):
                 self._job, (self._header, self._value) = job.key, decode(job.key, job.value)
                 self._attempt = self._header.attempts + claim.job.count - 1
                 self._backlog.note_claim(name_of(job.key), claim.revision)
+                self._backlog.note_overtaken(search.free.index(job.key))
                 return self._prefix + TAKEN + name_of(job.key), claim.revision
             self._backlog.note_rival()
+            self._backlog.note_overtaken(2 * len(search.free))  # a guess: at least all of them
             if monotonic() >= self._claims_until:
                 break
             search.read_free(wait)
@@ -412,11 +414,11 @@ class Job(Hold):
         removal, job = self._removal(), range_request(self._job, count_only=True)
         was_lost, self._deletes_key = self.lost.is_set(), True
         request = txn_request([self.is_held.build(self._client.space)], removal, [job])
-        answer = self._client.call(IDEMPOTENT_TXN, request)
+        response = self._client.call(IDEMPOTENT_TXN, request)
         # If the job is gone while the lease lives, an earlier attempt of this call has removed it.
-        if not answer.succeeded and (
+        if not response.succeeded and (
             was_lost
-            or answer.responses[0].response_range.count
+            or response.responses[0].response_range.count
             or (self._client.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=self._lease.id))).TTL < 0
         ):
             self.lost.set()
