@@ -22,6 +22,8 @@ Rules
   * Keys of any other form are left alone.
 """
 
+__lazy_modules__ = ["json"]  # most programs that import the client do not need it
+
 import json
 import os
 import re

@@ -19,6 +19,8 @@ Rules
     were refused if it takes over.
 """
 
+__lazy_modules__ = ["json"]  # most programs that import the client do not need it
+
 import json
 from collections.abc import Sequence
 from enum import Enum, auto
