@@ -24,6 +24,7 @@ rm -rf "$folder/python/lib" # micromamba puts pip there as on Linux, and wine wo
   pip setuptools pytest pytest-timeout colorama protobuf h2
 # Wine 8 crashes in both, and Python can do without them.
 echo 'import _winapi, sys; del _winapi.CopyFile2; sys.modules["_wmi"] = None' >"$folder/python/Lib/site-packages/wine.pth"
+cp tests/windows/like_python_315.py "$folder/python/Lib/site-packages/sitecustomize.py"
 
 # The overrides keep wine from offering to download Mono and Gecko, and from adding entries to the desktop's menu.
 export WINEPREFIX=$folder/prefix WINEDEBUG=-all WINEDLLOVERRIDES='mscoree,mshtml,winemenubuilder.exe=' LC_ALL=C.UTF-8

@@ -39,66 +39,44 @@ Rules
   * `diagnose` also returns `voters`, `working_voters`, `may_fail` and `standby_lag`; `usage` also `rest` and `total`.
 """
 
-from importlib import import_module
-from typing import TYPE_CHECKING
+# etcdctl imports this package at each start, also where protobuf is the only library.
+__lazy_modules__ = [
+    "etcdkit.admin.access",
+    "etcdkit.admin.archive.lineage",
+    "etcdkit.admin.archive.verify",
+    "etcdkit.admin.backup.save",
+    "etcdkit.admin.backup.saver",
+    "etcdkit.admin.doctor.diagnosis",
+    "etcdkit.admin.errors",
+    "etcdkit.admin.keys.exporting",
+    "etcdkit.admin.keys.importing",
+    "etcdkit.admin.point_in_time",
+    "etcdkit.admin.restoration",
+    "etcdkit.admin.rolling_defrag",
+    "etcdkit.admin.store_usage",
+]
 
-if TYPE_CHECKING:
-    from etcdkit.admin.access import AdminLog as AdminLog
-    from etcdkit.admin.archive.lineage import list_histories as list_histories
-    from etcdkit.admin.archive.verify import verify_archive as verify_archive
-    from etcdkit.admin.backup.save import save_archives as save_archives
-    from etcdkit.admin.backup.saver import BackupSettings as BackupSettings
-    from etcdkit.admin.doctor.diagnosis import diagnose as diagnose
-    from etcdkit.admin.errors import AdminError as AdminError
-    from etcdkit.admin.errors import ClusterRefused as ClusterRefused
-    from etcdkit.admin.errors import DownloadError as DownloadError
-    from etcdkit.admin.errors import FileError as FileError
-    from etcdkit.admin.errors import InvalidDatabase as InvalidDatabase
-    from etcdkit.admin.errors import InvalidSetting as InvalidSetting
-    from etcdkit.admin.keys.exporting import ExportReport as ExportReport
-    from etcdkit.admin.keys.exporting import export_keys as export_keys
-    from etcdkit.admin.keys.importing import ImportReport as ImportReport
-    from etcdkit.admin.keys.importing import import_keys as import_keys
-    from etcdkit.admin.point_in_time import PointInTime as PointInTime
-    from etcdkit.admin.restoration import RestoreReport as RestoreReport
-    from etcdkit.admin.restoration import RestoreSettings as RestoreSettings
-    from etcdkit.admin.restoration import restore as restore
-    from etcdkit.admin.rolling_defrag import defragment as defragment
-    from etcdkit.admin.store_usage import usage as usage
+from etcdkit.admin.access import AdminLog as AdminLog
+from etcdkit.admin.archive.lineage import list_histories as list_histories
+from etcdkit.admin.archive.verify import verify_archive as verify_archive
+from etcdkit.admin.backup.save import save_archives as save_archives
+from etcdkit.admin.backup.saver import BackupSettings as BackupSettings
+from etcdkit.admin.doctor.diagnosis import diagnose as diagnose
+from etcdkit.admin.errors import AdminError as AdminError
+from etcdkit.admin.errors import ClusterRefused as ClusterRefused
+from etcdkit.admin.errors import DownloadError as DownloadError
+from etcdkit.admin.errors import FileError as FileError
+from etcdkit.admin.errors import InvalidDatabase as InvalidDatabase
+from etcdkit.admin.errors import InvalidSetting as InvalidSetting
+from etcdkit.admin.keys.exporting import ExportReport as ExportReport
+from etcdkit.admin.keys.exporting import export_keys as export_keys
+from etcdkit.admin.keys.importing import ImportReport as ImportReport
+from etcdkit.admin.keys.importing import import_keys as import_keys
+from etcdkit.admin.point_in_time import PointInTime as PointInTime
+from etcdkit.admin.restoration import RestoreReport as RestoreReport
+from etcdkit.admin.restoration import RestoreSettings as RestoreSettings
+from etcdkit.admin.restoration import restore as restore
+from etcdkit.admin.rolling_defrag import defragment as defragment
+from etcdkit.admin.store_usage import usage as usage
 
-# Loaded at first use: etcdctl imports this package at each start, also where protobuf is the only library.
-_MODULES = {
-    "AdminError": "errors",
-    "AdminLog": "access",
-    "BackupSettings": "backup.saver",
-    "ClusterRefused": "errors",
-    "DownloadError": "errors",
-    "ExportReport": "keys.exporting",
-    "FileError": "errors",
-    "ImportReport": "keys.importing",
-    "InvalidDatabase": "errors",
-    "InvalidSetting": "errors",
-    "PointInTime": "point_in_time",
-    "RestoreReport": "restoration",
-    "RestoreSettings": "restoration",
-    "defragment": "rolling_defrag",
-    "diagnose": "doctor.diagnosis",
-    "export_keys": "keys.exporting",
-    "import_keys": "keys.importing",
-    "list_histories": "archive.lineage",
-    "restore": "restoration",
-    "save_archives": "backup.save",
-    "usage": "store_usage",
-    "verify_archive": "archive.verify",
-}
-__all__ = list(_MODULES)
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *_MODULES})
-
-
-def __getattr__(name: str) -> object:
-    if name not in _MODULES:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)
+__all__ = [name for name in dir() if name[0].isalpha()]

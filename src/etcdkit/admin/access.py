@@ -1,17 +1,24 @@
 """How an operation reaches its cluster, and where it reports its progress."""
 
+# Offline commands need only the log.
+__lazy_modules__ = [
+    "etcdkit.client.options",
+    "etcdkit.client.rpc.aio",
+    "etcdkit.client.rpc.client",
+    "etcdkit.client.sync.client",
+    "ssl",
+]
+
 import logging
+import ssl
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 
-# The client is imported late: offline commands need only the log.
-if TYPE_CHECKING:
-    import ssl
-
-    from etcdkit.client.rpc.aio import AsyncRpcClient
-    from etcdkit.client.rpc.client import RpcClient
-    from etcdkit.client.sync.client import Client
+from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT
+from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.sync.client import Client
 
 # The key of reads whose only purpose is that the member has caught up with the leader.
 HEALTH_KEY: Final = b"health"
@@ -36,20 +43,14 @@ class ClientAccess:
     """The same with the settings of a `Client`. Requests always have a time limit: a member may hang."""
 
     def __init__(self, client: Client) -> None:
-        from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT
-
         self.endpoints = list(client.options.endpoints)
         self.dial_seconds = self.command_seconds = client.options.timeout or TIMEOUT_SECONDS_DEFAULT
         self._options = replace(client.options, timeout=self.command_seconds)
 
     def new_client(self, endpoints: list[str]) -> RpcClient:
-        from etcdkit.client.rpc.client import RpcClient
-
         return self._options.connect(RpcClient, tuple(endpoints))
 
     def make_async_client(self, endpoints: list[str], *, is_quiet: bool) -> AsyncRpcClient:
-        from etcdkit.client.rpc.aio import AsyncRpcClient
-
         return self._options.connect(AsyncRpcClient, tuple(endpoints))
 
     def ssl_context(self) -> ssl.SSLContext | None:

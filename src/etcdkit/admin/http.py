@@ -6,8 +6,12 @@ The standard library reads the response: etcdctl must work without the libraries
 server sends slowly. Error texts are those of Go's net/http, since etcdctl prints them.
 """
 
+# Only https needs them.
+__lazy_modules__ = ["etcdkit.transport.dial.handshake", "etcdkit.transport.dial.steps", "ssl"]
+
 import io
 import socket
+import ssl
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from http.client import BadStatusLine, HTTPException, HTTPResponse, IncompleteRead
@@ -18,19 +22,17 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from etcdkit.base.go.text import quote
 from etcdkit.base.go.urls import Url, join_host_port, split_host_port
 from etcdkit.base.host.timeouts import system_timeout
+from etcdkit.transport.dial.handshake import handshake
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.dial.reasons import dial_text, handshake_reason, is_from_openssl
+from etcdkit.transport.dial.steps import Wait
 from etcdkit.transport.http1.request_head import HttpAnswer, format_head
 
 if TYPE_CHECKING:
-    import ssl
-
     from _typeshed import WriteableBuffer
 
-    from etcdkit.transport.dial.steps import Wait
-
 # Returns, for a host name, the TLS context and the name that the certificate must have.
-TlsMaker = Callable[[str], "tuple[ssl.SSLContext, str]"]
+type TlsMaker = Callable[[str], tuple[ssl.SSLContext, str]]
 
 READ_BYTES: Final = 256 * 1024
 # The limit of etcd's v3 client for a response (MaxInt32). http.client limits the head.
@@ -140,10 +142,6 @@ def _dial(family: int, address: tuple[Any, ...] | str, shown: str, limits: Limit
 
 
 def _connect_tls(url: Url, limits: Limits, tls: TlsMaker) -> socket.socket:
-    import ssl
-
-    from etcdkit.transport.dial.handshake import handshake
-
     def connect() -> Generator[Wait, None, socket.socket]:
         yield from ()  # this socket blocks
         plain = _connect(url, limits)

@@ -1,17 +1,19 @@
 """Reads a member's /metrics."""
 
+# Only https needs them.
+__lazy_modules__ = ["etcdkit.client.tls", "ssl"]
+
 import re
+import ssl
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.base.go.urls import Url
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.tls import default_context
 from etcdkit.transport.http1.request_head import HttpAnswer
-
-if TYPE_CHECKING:
-    import ssl
 
 METRIC: Final = "process_resident_memory_bytes"
 # The name, the value of the last label if there is one, and the number.
@@ -57,8 +59,6 @@ def fetch_page(text: str, path: str, context: ssl.SSLContext | None, *, seconds:
     until = monotonic() + seconds
 
     def tls(host: str) -> tuple[ssl.SSLContext, str]:
-        from etcdkit.client.tls import default_context
-
         return context or default_context(), host
 
     return exchange(url, HttpMessage("GET", path), limits=Limits(until, until, inf), tls=tls)

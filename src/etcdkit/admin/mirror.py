@@ -15,15 +15,19 @@ Rules
 Upstream: clientv3/mirror, and etcdctl's make-mirror.
 """
 
+# Only for annotations.
+__lazy_modules__ = ["etcdkit.client.rpc.client"]
+
 from collections.abc import Iterable, Iterator
 from enum import Enum, auto
 from itertools import groupby
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.admin.errors import AdminError
 from etcdkit.base.display.key_text import key_text
 from etcdkit.base.errors import UNKNOWN, Compacted, EtcdError, FutureRev, PermissionDenied
 from etcdkit.client.core.watch_cancel import cancel_text
+from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import (
     ZERO_BYTE,
     Operation,
@@ -33,9 +37,6 @@ from etcdkit.client.rpc.request import (
     watch_request,
 )
 from etcdkit.pb import kv_pb2
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.client import RpcClient
 
 PAGE_KEYS: Final = 1000
 

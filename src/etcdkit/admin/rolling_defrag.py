@@ -4,11 +4,14 @@ A member does not answer while it defragments its database. If another one is do
 majority. So the members are checked before each step, and the leader is the last one: the fewer elections, the better.
 """
 
+# Only for annotations.
+__lazy_modules__ = ["etcdkit.client.sync.client"]
+
 import re
 import time
 from collections.abc import Collection, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from etcdkit.admin.access import DEFAULT_LOG, HEALTH_KEY, AdminLog, ClusterAccess, access_of
 from etcdkit.admin.errors import AdminError, request_errors
@@ -18,11 +21,9 @@ from etcdkit.base.go.text import human_bytes
 from etcdkit.base.ids import format_id
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.sync.client import Client
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import STATUS_PROBES, MemberIdentity, WrongMember
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
 
 # After a defragmentation, a member may need a moment, or the cluster an election.
 HEALTHY_SECONDS: Final = 60.0

@@ -1,22 +1,22 @@
 """`etcdctl usage` as a function; `client.usage` does the work."""
 
+# Only for annotations.
+__lazy_modules__ = ["etcdkit.client.rpc.aio", "etcdkit.client.sync.client"]
+
 import asyncio
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from etcdkit.admin.access import ClientAccess
 from etcdkit.admin.errors import AdminError
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.sync.client import Client
 from etcdkit.client.usage.scan import UsageScan
 from etcdkit.client.usage.tally import UsageReport, UsageTally
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio import AsyncRpcClient
-    from etcdkit.client.sync.client import Client
 
 
 def usage(client: Client, prefix: Text = "", *, depth: int = 1, delimiter: Text = "/", limit: int = 50) -> UsageReport:

@@ -8,11 +8,14 @@ Rules
   * Errors are ValueError. They name the file, the table and the key, but never a value, which may be a secret.
 """
 
+__lazy_modules__ = ["difflib"]
+
 import os
 import re
 import sys
 import tomllib
 from collections.abc import Callable, Collection, Iterable, Mapping
+from difflib import get_close_matches
 from typing import Final
 
 from etcdkit.base.disk.files import NotUtf8Error
@@ -238,8 +241,6 @@ def _resolve_socket(text: str, folder: str) -> str:
 
 
 def _suggest(word: str, known: Iterable[str]) -> str:
-    from difflib import get_close_matches
-
     by_lower_case = {name.lower(): name for name in known}
     if close := get_close_matches(word.lower(), by_lower_case, 1):
         return f"did you mean {by_lower_case[close[0]]!r}?"

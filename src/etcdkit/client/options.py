@@ -1,5 +1,13 @@
 """The settings of a client: what its caller gave, and the context or the variables that etcdctl reads."""
 
+# Most clients have no context, discovery or TLS. Discovery loads asyncio.
+__lazy_modules__ = [
+    "etcdkit.client.contexts",
+    "etcdkit.client.discovery",
+    "etcdkit.client.tls",
+    "etcdkit.transport.srv",
+]
+
 import os
 import warnings
 from collections.abc import Callable, Mapping, Sequence
@@ -9,6 +17,8 @@ from typing import TYPE_CHECKING, Final, NoReturn
 
 from etcdkit.base.go.duration import parse_nanoseconds
 from etcdkit.client.connection_settings import ConnectionSettings, NoEndpointWithTls, split_login
+from etcdkit.client.contexts import check_no_rivals, names_servers, read_context
+from etcdkit.client.discovery import find_urls
 from etcdkit.client.errors import NotSent
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.dialing import DIAL_SECONDS
@@ -16,12 +26,13 @@ from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.method import USE_DEFAULT, RpcTimeout
 from etcdkit.client.rpc.rotation import Setbacks
 from etcdkit.client.space import Space, Text, to_bytes
+from etcdkit.client.tls import context_from_files
 from etcdkit.client.variables import CONTEXT_VARIABLE, INHERITED_VARIABLE, has_default_endpoint, read_variables
 from etcdkit.transport.grpc.keepalive import Keepalive
+from etcdkit.transport.srv import LookupFailed
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # not lazy: `dataclass` evaluates the annotations, which would load it
     import ssl
-
 
 ENDPOINT_DEFAULT: Final = "127.0.0.1:2379"
 TIMEOUT_SECONDS_DEFAULT: Final = 5.0
@@ -155,8 +166,6 @@ def _check_servers(
     is_inherited = context == environment.get(INHERITED_VARIABLE)
     if not context or not (is_inherited or (has_password and context == environment.get(CONTEXT_VARIABLE))):
         return
-    from etcdkit.client.contexts import names_servers
-
     dns = {flag: text for flag, text in (("discovery-srv", domain), ("discovery-srv-name", name)) if text}
     if not names_servers(context, () if endpoints is None else _list_endpoints(endpoints), dns, environment):
         origin = "inherited from etcdctl" if is_inherited else f"set in {CONTEXT_VARIABLE}"
@@ -220,8 +229,6 @@ def _follows_environment(
 
 
 def _read_context(name: str, given: list[str], environment: Mapping[str, str]) -> dict[str, str]:
-    from etcdkit.client.contexts import check_no_rivals, read_context
-
     if not isinstance(name, str):
         raise TypeError(f"context must be a name, not {type(name).__name__}; an ssl.SSLContext goes into ssl_context")
     # The caller may only pass the variable on. Then nothing tells which of the two its user means.
@@ -259,9 +266,6 @@ def _explain_refusal(insecure_discovery: str | None, *, has_tls: bool, has_passw
 
 def _look_up(domain: str, service_name: str, *, timeout: float | None, refusal: str) -> list[str]:
     """Return the endpoints that DNS lists; with a `refusal` only those with TLS. Raise NotSent."""
-    from etcdkit.client.discovery import find_urls  # it loads asyncio
-    from etcdkit.transport.srv import LookupFailed
-
     try:
         return find_urls(domain, service_name, is_insecure=not refusal, warn=logger().warning, timeout=timeout)
     except ModuleNotFoundError as error:
@@ -274,6 +278,4 @@ def make_ssl_context(
     ca: str, cert: str, key: str, *, is_insecure: bool, key_password: Text | None = None
 ) -> ssl.SSLContext:
     """Return the TLS settings for files in PEM format. Raise OSError if one cannot be read."""
-    from etcdkit.client.tls import context_from_files
-
     return context_from_files(ca, cert, key, key_password, verify=not is_insecure)

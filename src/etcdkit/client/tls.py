@@ -1,6 +1,10 @@
 """The usual TLS settings of a client. Imported only if TLS is used: loading `ssl` takes a large part of a short run."""
 
+__lazy_modules__ = ["getpass"]
+
+import getpass
 import ssl
+import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
@@ -90,12 +94,9 @@ def _load_certificate(
 
 
 def _ask_password() -> str:
-    import warnings
-    from getpass import GetPassWarning, getpass
-
     try:
         # A password may be piped in, also to a program that turns warnings into errors.
-        with warnings.catch_warnings(action="ignore", category=GetPassWarning):
-            return getpass("Enter PEM pass phrase:")
+        with warnings.catch_warnings(action="ignore", category=getpass.GetPassWarning):
+            return getpass.getpass("Enter PEM pass phrase:")
     except EOFError:
         return ""

@@ -6,6 +6,17 @@ secure_server = factories.etcd_server(tls=True, root_password="secret")
 secure_etcd = factories.etcd("secure_server")
 """
 
+# Most test runs with this plugin installed do not use it.
+__lazy_modules__ = [
+    "etcdkit.base.version",
+    "etcdkit.testing.early_clients",
+    "etcdkit.testing.installed",
+    "etcdkit.testing.running",
+    "etcdkit.throwaway.cluster",
+    "etcdkit.throwaway.served",
+    "etcdkit.throwaway.server",
+]
+
 import os
 import sys
 from collections.abc import AsyncIterator, Iterator, Sequence
@@ -16,15 +27,20 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 import pytest
 
+from etcdkit.base.version import RELEASE
 from etcdkit.testing import left_open
+from etcdkit.testing.early_clients import refuse_calls
 from etcdkit.testing.failure_log import EMPTIED, logs_shown
+from etcdkit.testing.installed import find_on_path, needs_another_etcd
+from etcdkit.testing.running import RunningEtcd
+from etcdkit.throwaway.cluster import EtcdCluster
+from etcdkit.throwaway.served import NotInstalled, Served
+from etcdkit.throwaway.server import EtcdServer
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # not lazy: pytest evaluates the annotations of each fixture, which would load them
     from etcdkit.client.aio.client import AsyncClient
     from etcdkit.client.sync.client import Client
     from etcdkit.throwaway.access import Access
-    from etcdkit.throwaway.cluster import EtcdCluster
-    from etcdkit.throwaway.served import Served
 
 EXECUTABLE_OPTION: Final = "--etcd-exec"
 ENDPOINTS_OPTION: Final = "--etcd-endpoints"
@@ -43,10 +59,6 @@ def etcd_server(
 
     @pytest.fixture(scope=scope)
     def server(request: pytest.FixtureRequest) -> Iterator[Access]:
-        # Imported here, and below, because most test runs with this plugin installed do not use it.
-        from etcdkit.testing.running import RunningEtcd
-        from etcdkit.throwaway.server import EtcdServer
-
         endpoints = request.config.getoption(ENDPOINTS_OPTION)
         if endpoints and not (flags or tls or root_password):
             worker = worker_of(request.config)
@@ -60,13 +72,8 @@ def etcd_server(
     return server
 
 
-def _make[AnyServed: "Served[Any]"](
-    kind: type[AnyServed], request: pytest.FixtureRequest, **settings: Any
-) -> AnyServed:
+def _make[AnyServed: Served[Any]](kind: type[AnyServed], request: pytest.FixtureRequest, **settings: Any) -> AnyServed:
     """Return an etcd that runs the program that `describe_program` names. Fail with one line if there is none."""
-    from etcdkit.testing.installed import find_on_path, needs_another_etcd
-    from etcdkit.throwaway.served import NotInstalled
-
     executable, alternative = request.config.getoption(EXECUTABLE_OPTION), ""
     if executable:  # a test may have changed the working directory
         executable = os.path.join(request.config.invocation_params.dir, executable)
@@ -85,9 +92,6 @@ def _make[AnyServed: "Served[Any]"](
 
 def describe_program(config: pytest.Config) -> str:
     """Return which program the fixtures start."""
-    from etcdkit.base.version import RELEASE
-    from etcdkit.testing.installed import find_on_path, needs_another_etcd
-
     if executable := config.getoption(EXECUTABLE_OPTION):
         return f"{executable} ({EXECUTABLE_OPTION})"
     if needs_another_etcd():
@@ -121,8 +125,6 @@ def etcd_env(server: str = "etcd_server") -> Any:
 
     @pytest.fixture
     def environment(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Access:
-        from etcdkit.testing.early_clients import refuse_calls
-
         served = _emptied(request, server)
         if served.target.namespace:
             advice = f"a plain Client() has no namespace: it cannot share {ENDPOINTS_OPTION} with other workers"
@@ -177,9 +179,7 @@ def etcd_cluster(
     """Return a fixture that is an `EtcdCluster` with these settings."""
 
     @pytest.fixture(scope=scope)
-    def cluster(request: pytest.FixtureRequest) -> Iterator[EtcdCluster]:
-        from etcdkit.throwaway.cluster import EtcdCluster
-
+    def cluster(request: pytest.FixtureRequest) -> Iterator[Access]:
         settings = {"size": size, "flags": flags, "tls": tls, "root_password": root_password}
         with _make(EtcdCluster, request, **settings) as started, logs_shown(request.config, started):
             yield started

@@ -3,16 +3,18 @@
 pytest's `--show-capture=no` hides it.
 """
 
+# Most test runs with this plugin installed do not use it.
+__lazy_modules__ = ["etcdkit.throwaway.member", "etcdkit.throwaway.served"]
+
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 import pytest
 
-if TYPE_CHECKING:
-    from etcdkit.throwaway.member import EtcdMember
-    from etcdkit.throwaway.served import Served
+from etcdkit.throwaway.member import EtcdMember
+from etcdkit.throwaway.served import Served
 
 # The end of a long log says most, and the test's own failure must stay in sight.
 LINES_MAX: Final = 40

@@ -1,21 +1,21 @@
 """Access of tests to a running etcd: get clients, let leases expire, delete everything."""
 
+# It loads asyncio.
+__lazy_modules__ = ["etcdkit.client.aio.client"]
+
 from abc import ABC, abstractmethod
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import Final, Protocol
 
 from etcdkit.base.errors import Compacted, LeaseNotFound
+from etcdkit.client.aio.client import AsyncClient
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.sync.client import Client
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.throwaway.target import Target
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
-    from etcdkit.client.sync.client import Client
-
 
 ROOT: Final = "root"
 _ROOT: Final = ROOT.encode()

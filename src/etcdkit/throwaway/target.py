@@ -1,15 +1,16 @@
 """Address and user of an etcd for tests; makes clients for it."""
 
+# It loads asyncio.
+__lazy_modules__ = ["etcdkit.client.aio.client"]
+
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
+from etcdkit.client.aio.client import AsyncClient
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_ssl_context
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.sync.client import Client
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
 
 # For set-up and clean-up, which must not fail on a busy machine.
 REQUEST_SECONDS: Final = 30.0
@@ -51,8 +52,6 @@ class Target:
 
     def async_client(self, *, timeout: float | None = TIMEOUT_SECONDS_DEFAULT) -> AsyncClient:
         """Return a new asynchronous client."""
-        from etcdkit.client.aio.client import AsyncClient
-
         return AsyncClient(
             self.endpoints,
             ca=self.ca,

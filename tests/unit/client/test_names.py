@@ -14,9 +14,9 @@ from tools.site_pages import public_names
 
 
 def test_each_name_is_found_where_type_checkers_look_for_it() -> None:
-    places = [f"etcdkit.{place}.{name}" for name, place in etcdkit._PLACES.items()]
-    assert sorted(places) == sorted(public_names("etcdkit"))
-    assert all(getattr(etcdkit, name) is not None for name in etcdkit.__all__)
+    places = {name: module for module, _, name in (each.rpartition(".") for each in public_names("etcdkit"))}
+    assert sorted(places) == sorted([*etcdkit.__all__, "Etcd", "Config"])
+    assert all(getattr(etcdkit, name) is getattr(import_module(module), name) for name, module in places.items())
 
 
 def test_each_declared_name_exists_and_is_in_the_reference():

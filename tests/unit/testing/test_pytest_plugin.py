@@ -24,6 +24,14 @@ print(*sorted(set(sys.modules) - before))
 """
 
 
+def test_a_run_without_its_fixtures_loads_no_client(tmp_path) -> None:
+    (tmp_path / "test_other.py").write_text("import sys\ndef test(): assert 'etcdkit.client' not in sys.modules")
+
+    done = subprocess.run([sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True)
+
+    assert done.returncode == 0, done.stdout
+
+
 def test_the_plugin_costs_those_nothing_who_do_not_use_it() -> None:
     """Neither etcd nor its client is imported, nor anything else of size."""
     done = subprocess.run([sys.executable, "-c", SCRIPT], capture_output=True, text=True, timeout=PATIENCE_SECONDS)

@@ -5,6 +5,9 @@ Without --every it makes one archive, for cron or a systemd timer, and raises an
 first endpoint does not answer, the next one is asked.
 """
 
+# Only for annotations.
+__lazy_modules__ = ["etcdkit.client.sync.client"]
+
 import shlex
 import stat
 import time
@@ -12,7 +15,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from math import inf
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog, ClusterAccess, access_of
 from etcdkit.admin.archive.folder import CLOCK_TOLERANCE_MS, Archive, saved_seconds
@@ -23,9 +25,7 @@ from etcdkit.admin.backup.metrics import add_label, format_metrics
 from etcdkit.admin.backup.saver import AFTER_SAVE, METRICS_NAME, RETRY_SECONDS, V2_KEYS, BackupSettings, Saver
 from etcdkit.admin.errors import AdminError, FileError
 from etcdkit.admin.metrics_file import write_metrics
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
+from etcdkit.client.sync.client import Client
 
 
 @naming_arguments()

@@ -8,12 +8,15 @@ Rules
   * An advised command that needs a quorum is a comment while there is none.
 """
 
+# Only for annotations.
+__lazy_modules__ = ["etcdkit.client.sync.client"]
+
 import asyncio
 import os
 import time
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.admin.access import ClientAccess, ClusterAccess
 from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding, check_is_complete
@@ -21,9 +24,7 @@ from etcdkit.admin.doctor.facts import ClusterFacts
 from etcdkit.admin.doctor.standby import find_lag
 from etcdkit.admin.doctor.survey import Survey
 from etcdkit.base.display.key_text import safe_text
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
+from etcdkit.client.sync.client import Client
 
 # With default settings, an election begins within this time after the loss of the leader.
 ELECTION_SECONDS: Final = 2.0

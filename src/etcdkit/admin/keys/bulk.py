@@ -1,10 +1,13 @@
 """The connections of an operation on many keys: responses have a bounded size, and rate limits only slow it down."""
 
+# Only for annotations.
+__lazy_modules__ = ["etcdkit.client.sync.client"]
+
 import io
 import os
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, BinaryIO, Final
+from typing import BinaryIO, Final
 
 from google.protobuf.message import Message
 
@@ -15,11 +18,9 @@ from etcdkit.client.keys.prefix import PAGE_BYTES
 from etcdkit.client.keys.reader import is_too_large
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import PAGE_BYTES_MAX, Method
+from etcdkit.client.sync.client import Client
 from etcdkit.client.writes import is_write
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
 
 RESPONSE_BYTES_MAX: Final = PAGE_BYTES_MAX
 assert RESPONSE_BYTES_MAX > PAGE_BYTES

@@ -1,12 +1,15 @@
 """`etcdctl export` as a function."""
 
+# Only for annotations.
+__lazy_modules__ = ["etcdkit.client.sync.client"]
+
 import errno
 import io
 import os
 import tempfile
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
-from typing import TYPE_CHECKING, BinaryIO, NamedTuple
+from typing import BinaryIO, NamedTuple
 
 from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, file_errors
 from etcdkit.admin.keys.bulk import BulkClient, PathOrFile, ShowProgress, name_of, show_nothing
@@ -16,10 +19,8 @@ from etcdkit.base.host import system
 from etcdkit.client.keys.export_file import ExportWriter, error_line
 from etcdkit.client.keys.prefix import ValueReader
 from etcdkit.client.space import Text, to_bytes, to_number
+from etcdkit.client.sync.client import Client
 from etcdkit.client.sync.keys import read_parts
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
 
 
 class ExportReport(NamedTuple):

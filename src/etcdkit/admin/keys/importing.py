@@ -11,12 +11,15 @@ Rules
   * A write that has timed out may still arrive, so it is not retried. Batches grow only while they are quick.
 """
 
+# Only for annotations.
+__lazy_modules__ = ["etcdkit.client.sync.client"]
+
 import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, nullcontext
 from dataclasses import dataclass
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.admin.errors import AdminError, FileError, file_errors
 from etcdkit.admin.keys.bulk import BulkClient, PathOrFile, ShowProgress, name_of, show_nothing
@@ -35,10 +38,8 @@ from etcdkit.client.keys.imports import (
 from etcdkit.client.keys.reader import is_too_large
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import operation, put_request, range_request, txn_request
+from etcdkit.client.sync.client import Client
 from etcdkit.client.writes import IDEMPOTENT_TXN
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
 
 # Below the default limits of a member (1.5 MiB) and of nginx (1 MiB).
 BATCH_BYTES_MAX: Final = 512 * 1024

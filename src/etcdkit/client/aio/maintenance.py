@@ -1,8 +1,13 @@
 """Maintenance of members by operators: status, history, space, alarms, snapshots, hashes, downgrades."""
 
+# Only a snapshot needs them, and hashlib loads OpenSSL.
+__lazy_modules__ = ["etcdkit.storage.bolt.v2_trailer", "hashlib", "pathlib"]
+
+import hashlib
 import os
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 from etcdkit.base.disk.files import open_private
@@ -21,6 +26,7 @@ from etcdkit.client.rpc.endpoint import choose_member_urls
 from etcdkit.client.rpc.method import USE_DEFAULT, RpcTimeout
 from etcdkit.client.values import Alarm, Status
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.storage.bolt.v2_trailer import lacks_withheld_store
 
 # bbolt writes whole pages, so the size shows whether the SHA-256 of the data follows at the end.
 SECTOR_BYTES: Final = 512
@@ -38,8 +44,6 @@ async def download_snapshot(
     Raise EtcdError or OSError; then there is no such file. `on_part` is called when the file is open, and for each
     part that arrives.
     """
-    import hashlib  # late: it loads OpenSSL, which most programs that import the client do not need
-
     digest, tail, size, version = hashlib.sha256(), b"", 0, ""
     file = open(path, "wb", opener=open_private)
     try:
@@ -188,11 +192,6 @@ class AsyncMaintenance:
         If only the v2 API has authentication, the member withholds its v2 keys and users. The file is then saved with
         the v3 data, and EtcdError is raised, unless you pass `allow_missing_v2`.
         """
-        # Late, so that importing the client loads neither pathlib nor hashlib.
-        from pathlib import Path
-
-        from etcdkit.storage.bolt.v2_trailer import lacks_withheld_store
-
         part = f"{os.fspath(path)}.part"
         try:
             await download_snapshot(borrow_rpc(self._client), part, USE_DEFAULT)

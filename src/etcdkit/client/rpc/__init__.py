@@ -20,31 +20,10 @@ Importing this package is cheap: the classes are loaded at first use, so that a 
 client does not load asyncio.
 """
 
-from typing import TYPE_CHECKING
+__lazy_modules__ = ["etcdkit.client.rpc.aio", "etcdkit.client.rpc.client", "etcdkit.transport.grpc.keepalive"]
 
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio import AsyncRpcClient as AsyncRpcClient
-    from etcdkit.client.rpc.client import RpcClient as RpcClient
-    from etcdkit.transport.grpc.keepalive import Keepalive as Keepalive
+from etcdkit.client.rpc.aio import AsyncRpcClient as AsyncRpcClient
+from etcdkit.client.rpc.client import RpcClient as RpcClient
+from etcdkit.transport.grpc.keepalive import Keepalive as Keepalive
 
 __all__ = ["AsyncRpcClient", "Keepalive", "RpcClient"]
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})
-
-
-def __getattr__(name: str) -> object:
-    if name == "RpcClient":
-        from etcdkit.client.rpc.client import RpcClient
-
-        return RpcClient
-    if name == "AsyncRpcClient":
-        from etcdkit.client.rpc.aio import AsyncRpcClient
-
-        return AsyncRpcClient
-    if name == "Keepalive":
-        from etcdkit.transport.grpc.keepalive import Keepalive
-
-        return Keepalive
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,15 +1,16 @@
 """The thin client: the services and watches, above the calls and streams of its base class."""
 
-from typing import TYPE_CHECKING, Self
+# sync: # Most runs of etcdctl watch nothing. Members use the asynchronous half, so that imports at once.
+# sync: __lazy_modules__ = ["etcdkit.client.rpc.aio_watch"]
+
+from typing import Self
 
 from etcdkit.client.rpc.aio_caller import AsyncCaller
 from etcdkit.client.rpc.aio_caller import AsyncLogin as AsyncLogin
 from etcdkit.client.rpc.aio_services import Auth, Cluster, Kv, Leases, Maintenance
+from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.client.rpc.method import USE_DEFAULT as USE_DEFAULT
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio_watch import AsyncWatcher
 
 
 class AsyncRpcClient(AsyncCaller):
@@ -30,8 +31,6 @@ class AsyncRpcClient(AsyncCaller):
 
     def watch(self, request: WatchCreateRequest) -> AsyncWatcher:
         """Watch a range; build the request with `etcdkit.client.rpc.request.watch_request`."""
-        from etcdkit.client.rpc.aio_watch import AsyncWatcher
-
         return AsyncWatcher(self, request)
 
     @property

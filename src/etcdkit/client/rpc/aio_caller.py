@@ -16,11 +16,15 @@ Rules
   * Each failed attempt is passed to `report` with its original status; the caller gets it as `errors.client_error`.
 """
 
+# sync: # Most runs of etcdctl need neither. Members use the asynchronous half, so that imports at once.
+# sync: __lazy_modules__ = ["etcdkit.client.rpc.aio_hedging", "ssl"]
+
+import ssl
 from collections.abc import AsyncGenerator, Callable, Sequence
 from math import inf
 from os import urandom
 from time import monotonic
-from typing import TYPE_CHECKING, Final, Self
+from typing import Final, Self
 from weakref import WeakKeyDictionary
 
 from google.protobuf.message import Message
@@ -33,6 +37,7 @@ from etcdkit.client.core.failure import MEMBER_FAULTS, Failure, classify, is_rou
 from etcdkit.client.core.token import Token
 from etcdkit.client.log import log_retry
 from etcdkit.client.rpc import errors, method
+from etcdkit.client.rpc.aio_hedging import AsyncHedgedRead
 from etcdkit.client.rpc.aio_pool import CANCELLATION, AsyncConnection, AsyncPool
 from etcdkit.client.rpc.dialing import ANSWER_SECONDS, DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
@@ -44,9 +49,6 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.channel import ClientStream
 from etcdkit.transport.grpc.client_call import unary_result
 from etcdkit.transport.grpc.keepalive import Keepalive
-
-if TYPE_CHECKING:
-    import ssl
 
 COMMAND_SECONDS_DEFAULT: Final = 5.0
 # A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
@@ -367,8 +369,6 @@ class AsyncCaller:
         if is_login:
             self._login.issuer = None if answer is None else connection.place
         if answer is None:
-            from etcdkit.client.rpc.aio_hedging import AsyncHedgedRead
-
             attempts.note_hedged()
             read = AsyncHedgedRead(self, pool, target.path, body, deadline, patience)
             try:

@@ -17,11 +17,15 @@ Rules
   * Each failed attempt is passed to `report` with its original status; the caller gets it as `errors.client_error`.
 """
 
+# Most runs of etcdctl need neither. Members use the asynchronous half, so that imports at once.
+__lazy_modules__ = ["etcdkit.client.rpc.hedging", "ssl"]
+
+import ssl
 from collections.abc import Callable, Generator, Sequence
 from math import inf
 from os import urandom
 from time import monotonic
-from typing import TYPE_CHECKING, Final, Self
+from typing import Final, Self
 from weakref import WeakKeyDictionary
 
 from google.protobuf.message import Message
@@ -37,6 +41,7 @@ from etcdkit.client.rpc import errors, method
 from etcdkit.client.rpc.dialing import ANSWER_SECONDS, DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.health import Health
+from etcdkit.client.rpc.hedging import HedgedRead
 from etcdkit.client.rpc.method import USE_DEFAULT, Method, RpcTimeout
 from etcdkit.client.rpc.pool import CANCELLATION, Connection, Pool
 from etcdkit.client.rpc.request import is_read_only
@@ -45,9 +50,6 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingStream
 from etcdkit.transport.grpc.client_call import unary_result
 from etcdkit.transport.grpc.keepalive import Keepalive
-
-if TYPE_CHECKING:
-    import ssl
 
 COMMAND_SECONDS_DEFAULT: Final = 5.0
 # A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
@@ -351,8 +353,6 @@ class Caller:
         if is_login:
             self._login.issuer = None if answer is None else connection.place
         if answer is None:
-            from etcdkit.client.rpc.hedging import HedgedRead
-
             attempts.note_hedged()
             read = HedgedRead(self, pool, target.path, body, deadline, patience)
             try:

@@ -1,16 +1,17 @@
 # Generated from client/rpc/aio.py by tools/generate_sync_client.py. Do not edit.
 """The thin client: the services and watches, above the calls and streams of its base class."""
 
-from typing import TYPE_CHECKING, Self
+# Most runs of etcdctl watch nothing. Members use the asynchronous half, so that imports at once.
+__lazy_modules__ = ["etcdkit.client.rpc.watch"]
+
+from typing import Self
 
 from etcdkit.client.rpc.caller import Caller
 from etcdkit.client.rpc.caller import Login as Login
 from etcdkit.client.rpc.method import USE_DEFAULT as USE_DEFAULT
 from etcdkit.client.rpc.services import Auth, Cluster, Kv, Leases, Maintenance
+from etcdkit.client.rpc.watch import Watcher
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.watch import Watcher
 
 
 class RpcClient(Caller):
@@ -31,8 +32,6 @@ class RpcClient(Caller):
 
     def watch(self, request: WatchCreateRequest) -> Watcher:
         """Watch a range; build the request with `etcdkit.client.rpc.request.watch_request`."""
-        from etcdkit.client.rpc.watch import Watcher
-
         return Watcher(self, request)
 
     @property

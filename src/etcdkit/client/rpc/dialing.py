@@ -1,12 +1,14 @@
 """The settings of a client's connections: time limit, TLS, pings. Both clients use them for every endpoint."""
 
-from typing import TYPE_CHECKING, Final
+# TLS loads OpenSSL.
+__lazy_modules__ = ["etcdkit.client.tls", "ssl"]
 
-if TYPE_CHECKING:
-    import ssl
+import ssl
+from typing import Final
 
-    from etcdkit.client.rpc.endpoint import Endpoint
-    from etcdkit.transport.grpc.keepalive import Keepalive
+from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.tls import default_context
+from etcdkit.transport.grpc.keepalive import Keepalive
 
 DIAL_SECONDS_DEFAULT: Final = 2.0
 # For one attempt to connect, as in gRPC. Endpoints are dialled side by side, so a silent one costs nothing; and a busy
@@ -42,6 +44,4 @@ class Dialing:
             return None
         if self._ssl_context is not None:
             return self._ssl_context
-        from etcdkit.client.tls import default_context
-
         return default_context()

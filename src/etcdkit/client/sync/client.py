@@ -11,10 +11,12 @@ always, writes only if they were certainly not sent.
 This module has its arguments, leases and recipes. It inherits from `key_calls`, and that from `base_client`.
 """
 
+__lazy_modules__ = ["ssl"]
+
+import ssl
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from os import PathLike, fspath
-from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
@@ -46,10 +48,6 @@ from etcdkit.client.sync.watch import Watch
 from etcdkit.client.values import Event
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    import ssl
-
 
 # By identity, the clients whose cluster the environment has chosen. The fixture `etcd_env` stops the earlier ones.
 FROM_ENVIRONMENT: WeakValueDictionary[int, Client] = WeakValueDictionary()
