@@ -7,20 +7,22 @@ from typing import Final
 
 from etcdkit.admin.errors import AdminError
 
-ARGUMENTS: Final = {
-    "`etcdutl snapshot restore` needs": "restore() needs",
-    "--accept-loss": "accept_loss=True",
-    "--after-save": "after_save",
-    "--at": "point.at",
-    "--every": "every",
-    "--full-every": "full_every",
-    "--history": "point.history",
-    "--initial-advertise-peer-urls": "initial_advertise_peer_urls",
-    "--initial-cluster": "initial_cluster",
-    "--keep must": "keep must",
-    "--revision": "point.revision",
-    "--skip-hash-check=false": "skip_hash_check=False",
-}
+ARGUMENTS: Final = frozendict(
+    {
+        "`etcdutl snapshot restore` needs": "restore() needs",
+        "--accept-loss": "accept_loss=True",
+        "--after-save": "after_save",
+        "--at": "point.at",
+        "--every": "every",
+        "--full-every": "full_every",
+        "--history": "point.history",
+        "--initial-advertise-peer-urls": "initial_advertise_peer_urls",
+        "--initial-cluster": "initial_cluster",
+        "--keep must": "keep must",
+        "--revision": "point.revision",
+        "--skip-hash-check=false": "skip_hash_check=False",
+    }
+)
 # Whole words only: a path may contain the same letters.
 _FLAG: Final = re.compile(rf"(?<!\S)({'|'.join(map(re.escape, ARGUMENTS))})(?![^\s=:,])")
 _FOLDER: Final = re.compile(r'^(data|wal)-dir(?= ")')

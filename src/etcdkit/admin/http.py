@@ -37,7 +37,7 @@ type TlsMaker = Callable[[str], tuple[ssl.SSLContext, str]]
 READ_BYTES: Final = 256 * 1024
 # The limit of etcd's v3 client for a response (MaxInt32). http.client limits the head.
 BODY_BYTES_MAX: Final = (1 << 31) - 1
-DEFAULT_PORTS: Final = {"http": "80", "https": "443"}
+DEFAULT_PORTS: Final = frozendict({"http": "80", "https": "443"})
 
 
 class NoResponse(Exception):

@@ -146,5 +146,5 @@ V3_7: Final = V3_6._replace(
 )
 
 # By name, the oldest first.
-BEHAVIORS: Final = {behavior.name: behavior for behavior in (V3_5, V3_6, V3_7)}
+BEHAVIORS: Final = frozendict({behavior.name: behavior for behavior in (V3_5, V3_6, V3_7)})
 BEHAVE_AS_CHOICES: Final = (AUTO, *BEHAVIORS)

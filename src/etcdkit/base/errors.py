@@ -30,25 +30,27 @@ DATA_LOSS: Final = 15
 UNAUTHENTICATED: Final = 16
 
 # Names as Go prints them; the value of the grpc_code label of the metrics.
-CODE_NAMES: Final = {
-    OK: "OK",
-    CANCELED: "Canceled",
-    UNKNOWN: "Unknown",
-    INVALID_ARGUMENT: "InvalidArgument",
-    DEADLINE_EXCEEDED: "DeadlineExceeded",
-    NOT_FOUND: "NotFound",
-    PERMISSION_DENIED: "PermissionDenied",
-    RESOURCE_EXHAUSTED: "ResourceExhausted",
-    FAILED_PRECONDITION: "FailedPrecondition",
-    ABORTED: "Aborted",
-    OUT_OF_RANGE: "OutOfRange",
-    UNIMPLEMENTED: "Unimplemented",
-    INTERNAL: "Internal",
-    UNAVAILABLE: "Unavailable",
-    DATA_LOSS: "DataLoss",
-    UNAUTHENTICATED: "Unauthenticated",
-    6: "AlreadyExists",
-}
+CODE_NAMES: Final = frozendict(
+    {
+        OK: "OK",
+        CANCELED: "Canceled",
+        UNKNOWN: "Unknown",
+        INVALID_ARGUMENT: "InvalidArgument",
+        DEADLINE_EXCEEDED: "DeadlineExceeded",
+        NOT_FOUND: "NotFound",
+        PERMISSION_DENIED: "PermissionDenied",
+        RESOURCE_EXHAUSTED: "ResourceExhausted",
+        FAILED_PRECONDITION: "FailedPrecondition",
+        ABORTED: "Aborted",
+        OUT_OF_RANGE: "OutOfRange",
+        UNIMPLEMENTED: "Unimplemented",
+        INTERNAL: "Internal",
+        UNAVAILABLE: "Unavailable",
+        DATA_LOSS: "DataLoss",
+        UNAUTHENTICATED: "Unauthenticated",
+        6: "AlreadyExists",
+    }
+)
 
 
 class EtcdError(Exception):

@@ -42,14 +42,20 @@ _BOOLEAN: Final = "true or false, without quotes"
 _NUMBER: Final = "a number of bytes, without quotes"
 
 PASSWORD_FILE: Final = "password-file"
-KINDS: Final = {
-    **dict.fromkeys(("user", "password", "auth-jwt-token", "discovery-srv", "discovery-srv-name", "write-out"), _TEXT),
-    **dict.fromkeys(("cacert", "cert", "key", PASSWORD_FILE), _PATH),
-    **dict.fromkeys(("command-timeout", "dial-timeout", "keepalive-time", "keepalive-timeout"), _DURATION),
-    **dict.fromkeys(("insecure-discovery", "insecure-skip-tls-verify", "insecure-transport", "debug", "hex"), _BOOLEAN),
-    **dict.fromkeys(("max-recv-bytes", "max-request-bytes"), _NUMBER),
-    "endpoints": _ENDPOINTS,
-}
+KINDS: Final = frozendict(
+    {
+        **dict.fromkeys(
+            ("user", "password", "auth-jwt-token", "discovery-srv", "discovery-srv-name", "write-out"), _TEXT
+        ),
+        **dict.fromkeys(("cacert", "cert", "key", PASSWORD_FILE), _PATH),
+        **dict.fromkeys(("command-timeout", "dial-timeout", "keepalive-time", "keepalive-timeout"), _DURATION),
+        **dict.fromkeys(
+            ("insecure-discovery", "insecure-skip-tls-verify", "insecure-transport", "debug", "hex"), _BOOLEAN
+        ),
+        **dict.fromkeys(("max-recv-bytes", "max-request-bytes"), _NUMBER),
+        "endpoints": _ENDPOINTS,
+    }
+)
 SECRET_KEYS: Final = ("password", "auth-jwt-token")
 # All other keys are settings of the connection.
 OUTPUT_KEYS: Final = ("debug", "hex", "write-out")

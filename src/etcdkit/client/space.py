@@ -10,7 +10,7 @@ from etcdkit.client.values import Event, KeyValue
 from etcdkit.pb import kv_pb2
 
 # Text is sent as UTF-8.
-Text = str | bytes
+type Text = str | bytes
 
 # It takes half the time of a named tuple's own constructor, which is a Python function around it.
 _make: Final = tuple.__new__

@@ -3,6 +3,7 @@
 from typing import Literal, NamedTuple
 
 # What a role may do with keys.
+# Not `type` statements: `typing.get_args` must list the choices.
 PermissionKind = Literal["READ", "WRITE", "READWRITE"]
 # By what `scan` sorts.
 Order = Literal["key", "create", "mod", "version", "value"]

@@ -145,5 +145,5 @@ _SPECS: Final = (
     RpcSpec("Health/Watch", READ, OPEN, REPEAT, form=SERVER_STREAM),
     RpcSpec("Traffic/Top", READ, LOG_IN, REPEAT, is_for_learners=True),
 )
-RPC_BY_NAME: Final = {spec.name: spec for spec in _SPECS}
-RPC_BY_PATH: Final = {spec.path: spec for spec in _SPECS}
+RPC_BY_NAME: Final = frozendict({spec.name: spec for spec in _SPECS})
+RPC_BY_PATH: Final = frozendict({spec.path: spec for spec in _SPECS})

@@ -24,7 +24,7 @@ TRANSITION_JOINT_IMPLICIT: Final = 1
 TRANSITION_JOINT_EXPLICIT: Final = 2
 
 # The types that callers may pass. An Entry has its format in `type` and the waiting request in `request`.
-AnyConfChange = raft_pb2.ConfChange | raft_pb2.ConfChangeV2 | Entry
+type AnyConfChange = raft_pb2.ConfChange | raft_pb2.ConfChangeV2 | Entry
 
 
 class LeaveOrChanges:

@@ -29,7 +29,7 @@ UPDATE_NODE: Final = 2
 ADD_LEARNER_NODE: Final = 3
 
 # (kind of change, member)
-Change = tuple[int, int]
+type Change = tuple[int, int]
 
 
 class Changer:

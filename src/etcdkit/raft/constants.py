@@ -114,7 +114,7 @@ TERMLESS_MESSAGES: Final = frozenset({MSG_PROP, MSG_READ_INDEX})
 DURABLE_RESPONSES: Final = frozenset({MSG_APP_RESP, MSG_VOTE_RESP, MSG_PRE_VOTE_RESP})
 
 # The response types of the two vote requests.
-VOTE_ANSWERS: Final = {MSG_VOTE: MSG_VOTE_RESP, MSG_PRE_VOTE: MSG_PRE_VOTE_RESP}
+VOTE_ANSWERS: Final = frozendict({MSG_VOTE: MSG_VOTE_RESP, MSG_PRE_VOTE: MSG_PRE_VOTE_RESP})
 
 # Only the leader of the message's term sends these, so they show which node leads.
 LEADER_MESSAGES: Final = frozenset({MSG_APP, MSG_HEARTBEAT, MSG_SNAP})

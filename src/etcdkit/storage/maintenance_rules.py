@@ -32,17 +32,19 @@ class Task(Enum):
     SCRUB = auto()
 
 
-AT_ONCE_MAX: Final = {
-    Task.COMPACTION: 1,
-    Task.DEFRAGMENTATION: 1,
-    # A snapshot needs a process until it is received. Slow clients must not delay a peer, so each kind has its own.
-    Task.CLIENT_SNAPSHOT: CLIENT_SNAPSHOTS_MAX,
-    Task.FOLLOWER_SNAPSHOT: 2,
-    Task.REPAIR_SNAPSHOT: 1,
-    # Each has a read transaction, and there are only store_version.READERS_MAX in all.
-    Task.HASH: 4,
-    Task.SCRUB: 1,
-}
+AT_ONCE_MAX: Final = frozendict(
+    {
+        Task.COMPACTION: 1,
+        Task.DEFRAGMENTATION: 1,
+        # A snapshot needs a process until it is received. Slow clients must not delay a peer, so each kind has its own.
+        Task.CLIENT_SNAPSHOT: CLIENT_SNAPSHOTS_MAX,
+        Task.FOLLOWER_SNAPSHOT: 2,
+        Task.REPAIR_SNAPSHOT: 1,
+        # Each has a read transaction, and there are only store_version.READERS_MAX in all.
+        Task.HASH: 4,
+        Task.SCRUB: 1,
+    }
+)
 # One of these at a time: during a defragmentation, a deletion takes a new page in the store and another in the copy.
 EXCLUSIVE: Final = frozenset({Task.COMPACTION, Task.DEFRAGMENTATION})
 # These wait while the store's map must grow. It cannot while they read, and they might overlap until it is full.

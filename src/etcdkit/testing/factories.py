@@ -45,7 +45,7 @@ if TYPE_CHECKING:  # not lazy: pytest evaluates the annotations of each fixture,
 EXECUTABLE_OPTION: Final = "--etcd-exec"
 ENDPOINTS_OPTION: Final = "--etcd-endpoints"
 
-Scope = Literal["session", "package", "module", "class", "function"]
+type Scope = Literal["session", "package", "module", "class", "function"]
 
 
 def etcd_server(

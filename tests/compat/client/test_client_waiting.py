@@ -322,7 +322,7 @@ def test_a_watch_without_permission_raises_permission_denied(half):
 
 
 def test_a_quiet_watch_survives_a_compaction_and_a_restart(half, monkeypatch):
-    monkeypatch.setitem(SILENCE_SECONDS, Phase.OPEN, 0.05)
+    monkeypatch.setattr("etcdkit.client.core.watch.SILENCE_SECONDS", SILENCE_SECONDS | {Phase.OPEN: 0.05})
 
     async def scenario(client):
         async def has_followed():

@@ -489,24 +489,26 @@ def _list_unseen(facts: ClusterFacts) -> Iterator[tuple[str, list[str]]]:
         yield "the leader: it has not answered", facts.wants("history")
 
 
-CHECKS: Final[dict[str, Callable[[ClusterFacts], Iterator[Finding]]]] = {
-    "quorum": check_quorum,
-    "commits": check_commits,
-    "agreement": check_agreement,
-    "members": check_members,
-    "learners": check_learners,
-    "standby": check_standby,
-    "lag": check_lag,
-    "hashes": check_hashes,
-    "alarms": check_alarms,
-    "quota": check_quota,
-    "space": check_space,
-    "disk": check_disk,
-    "history": check_history,
-    "syncs": check_syncs,
-    "leader-changes": check_leader_changes,
-    "clocks": check_clocks,
-    "versions": check_versions,
-    "certificates": check_certificates,
-    "authentication": check_authentication,
-}
+CHECKS: Final[frozendict[str, Callable[[ClusterFacts], Iterator[Finding]]]] = frozendict(
+    {
+        "quorum": check_quorum,
+        "commits": check_commits,
+        "agreement": check_agreement,
+        "members": check_members,
+        "learners": check_learners,
+        "standby": check_standby,
+        "lag": check_lag,
+        "hashes": check_hashes,
+        "alarms": check_alarms,
+        "quota": check_quota,
+        "space": check_space,
+        "disk": check_disk,
+        "history": check_history,
+        "syncs": check_syncs,
+        "leader-changes": check_leader_changes,
+        "clocks": check_clocks,
+        "versions": check_versions,
+        "certificates": check_certificates,
+        "authentication": check_authentication,
+    }
+)

@@ -42,8 +42,8 @@ from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import STATUS_PROBES, MemberIdentity, WrongMember
 
-AuthAnswer = rpc.AuthStatusResponse | rpc.AuthUserListResponse | rpc.AuthRoleListResponse
-Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | rpc.MemberListResponse | AuthAnswer
+type AuthAnswer = rpc.AuthStatusResponse | rpc.AuthUserListResponse | rpc.AuthRoleListResponse
+type Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | rpc.MemberListResponse | AuthAnswer
 
 EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
 HASH_STEPS_METRIC: Final = "etcdkit_hash_steps_total"

@@ -25,9 +25,9 @@ from etcdkit.pb import rpc_pb2 as rpc
 RESPONSE_BYTES_MAX: Final = PAGE_BYTES_MAX
 assert RESPONSE_BYTES_MAX > PAGE_BYTES
 
-PathOrFile = str | os.PathLike[str] | BinaryIO
+type PathOrFile = str | os.PathLike[str] | BinaryIO
 # Gets the name of a step, how much of it is done, and its total.
-ShowProgress = Callable[[str, int, int], None]
+type ShowProgress = Callable[[str, int, int], None]
 
 
 class BulkClient:

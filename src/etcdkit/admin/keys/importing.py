@@ -46,7 +46,7 @@ BATCH_BYTES_MAX: Final = 512 * 1024
 BATCH_BYTES_MIN: Final = 32 * 1024
 BATCH_SECONDS: Final = 1.0  # well below the default timeouts
 
-Batch = list[ExportedKey]
+type Batch = list[ExportedKey]
 
 
 @dataclass(slots=True)

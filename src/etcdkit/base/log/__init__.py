@@ -37,15 +37,17 @@ DPANIC: Final = 43
 PANIC: Final = 45
 FATAL: Final = logging.CRITICAL
 
-LEVELS: Final = {
-    "debug": DEBUG,
-    "info": INFO,
-    "warn": WARN,
-    "error": ERROR,
-    "dpanic": DPANIC,
-    "panic": PANIC,
-    "fatal": FATAL,
-}
+LEVELS: Final = frozendict(
+    {
+        "debug": DEBUG,
+        "info": INFO,
+        "warn": WARN,
+        "error": ERROR,
+        "dpanic": DPANIC,
+        "panic": PANIC,
+        "fatal": FATAL,
+    }
+)
 _LEVEL_NAMES: Final = {number: name for name, number in LEVELS.items()}
 
 # zap's production sampling, which etcd keeps.

@@ -36,7 +36,7 @@ APPLY_SHARE_SECONDS: Final = TURN_SECONDS / 2
 JSON_SHARE_SECONDS: Final = APPLY_SHARE_SECONDS / 2
 JSON_KINDS: Final = ("short lines", "long lines", "long responses")
 
-Step = Callable[[], object]
+type Step = Callable[[], object]
 
 
 class TurnAllowance:

@@ -23,7 +23,7 @@ from etcdkit.client.rpc.aio import AsyncLogin, AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.pb import rpc_pb2 as rpc
 
-Clients = dict[tuple[str, ...], AsyncRpcClient]
+type Clients = dict[tuple[str, ...], AsyncRpcClient]
 # What a user's function returns.
 type AsyncOutcome[Value] = Awaitable[Value] | Value
 # These come only where the code expects them. Any other exception may come from a signal handler, at any line.

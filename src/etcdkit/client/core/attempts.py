@@ -48,20 +48,22 @@ RECONNECT_SECONDS_MAX: Final = 2.0
 WRITE, READ, WATCH, KEEP_ALIVE = "write", "read", "watch", "keep-alive"
 # A call that its sender retries, or not: only `wait_for_limits` applies.
 ONCE: Final = "once"
-RETRIED: Final = {
-    Failure.NOT_SENT: (WRITE, READ, WATCH, KEEP_ALIVE),
-    Failure.NO_LEADER: (READ, WATCH, KEEP_ALIVE),  # see also `require_leader`
-    Failure.LEARNER: (WRITE, READ, WATCH, KEEP_ALIVE),
-    Failure.UNAVAILABLE: (READ, WATCH, KEEP_ALIVE),
-    Failure.INTERNAL: (WATCH, KEEP_ALIVE),
-    Failure.TIMED_OUT: (READ, WATCH, KEEP_ALIVE),
-    Failure.CANCELED: (READ, WATCH, KEEP_ALIVE),
-    Failure.STALE_TOKEN: (WRITE, READ, WATCH, KEEP_ALIVE),
-    Failure.AUTH_CHANGED: (WRITE, READ, WATCH, KEEP_ALIVE),
-    Failure.RATE_LIMITED: (WRITE, READ, KEEP_ALIVE),
-    Failure.FINAL: (),
-    Failure.OTHER: (KEEP_ALIVE,),
-}
+RETRIED: Final = frozendict(
+    {
+        Failure.NOT_SENT: (WRITE, READ, WATCH, KEEP_ALIVE),
+        Failure.NO_LEADER: (READ, WATCH, KEEP_ALIVE),  # see also `require_leader`
+        Failure.LEARNER: (WRITE, READ, WATCH, KEEP_ALIVE),
+        Failure.UNAVAILABLE: (READ, WATCH, KEEP_ALIVE),
+        Failure.INTERNAL: (WATCH, KEEP_ALIVE),
+        Failure.TIMED_OUT: (READ, WATCH, KEEP_ALIVE),
+        Failure.CANCELED: (READ, WATCH, KEEP_ALIVE),
+        Failure.STALE_TOKEN: (WRITE, READ, WATCH, KEEP_ALIVE),
+        Failure.AUTH_CHANGED: (WRITE, READ, WATCH, KEEP_ALIVE),
+        Failure.RATE_LIMITED: (WRITE, READ, KEEP_ALIVE),
+        Failure.FINAL: (),
+        Failure.OTHER: (KEEP_ALIVE,),
+    }
+)
 
 
 class Attempts:

@@ -29,15 +29,17 @@ Input = Enum("Input", "CONFIRMED BEHIND ANSWER SILENCE LOST")
 Output = Enum("Output", "EVENTS PROGRESS DISCONNECTED RECONNECTED ENDED")
 
 # Other inputs leave the phase as it is. `close` leads from each phase to CLOSED.
-TRANSITIONS: Final = {
-    Phase.CONNECTING: {Input.CONFIRMED: Phase.OPEN, Input.BEHIND: Phase.VERIFYING},
-    Phase.OPEN: {Input.SILENCE: Phase.PROBING, Input.LOST: Phase.CONNECTING},
-    Phase.PROBING: {Input.ANSWER: Phase.OPEN, Input.SILENCE: Phase.CHECKING, Input.LOST: Phase.CONNECTING},
-    Phase.CHECKING: {Input.ANSWER: Phase.OPEN, Input.LOST: Phase.CONNECTING},
-    Phase.VERIFYING: {Input.CONFIRMED: Phase.OPEN, Input.LOST: Phase.CONNECTING},
-}
+TRANSITIONS: Final = frozendict(
+    {
+        Phase.CONNECTING: {Input.CONFIRMED: Phase.OPEN, Input.BEHIND: Phase.VERIFYING},
+        Phase.OPEN: {Input.SILENCE: Phase.PROBING, Input.LOST: Phase.CONNECTING},
+        Phase.PROBING: {Input.ANSWER: Phase.OPEN, Input.SILENCE: Phase.CHECKING, Input.LOST: Phase.CONNECTING},
+        Phase.CHECKING: {Input.ANSWER: Phase.OPEN, Input.LOST: Phase.CONNECTING},
+        Phase.VERIFYING: {Input.CONFIRMED: Phase.OPEN, Input.LOST: Phase.CONNECTING},
+    }
+)
 # How long a supervised watch waits in each phase. Where the table has no next phase, a silence ends the stream.
-SILENCE_SECONDS: Final = {Phase.CONNECTING: 2.0, Phase.OPEN: 2.0, Phase.PROBING: 0.5, Phase.CHECKING: 1.5}
+SILENCE_SECONDS: Final = frozendict({Phase.CONNECTING: 2.0, Phase.OPEN: 2.0, Phase.PROBING: 0.5, Phase.CHECKING: 1.5})
 PATIENCE_FACTOR_MAX: Final = 32
 # The watch id in the answer to a progress request.
 WHOLE_STREAM: Final = -1

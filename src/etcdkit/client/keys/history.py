@@ -12,7 +12,7 @@ from etcdkit.client.rpc.request import range_request
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
-HistoryEnd = Literal["created", "compacted", "missing"]
+type HistoryEnd = Literal["created", "compacted", "missing"]
 
 
 class VersionReader(KeyReader[kv_pb2.KeyValue]):

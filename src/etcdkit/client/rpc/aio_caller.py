@@ -56,7 +56,7 @@ LOGIN_PATIENCE_FACTOR: Final = 2
 # The part of a command's timeout that the question for its cause may add.
 QUESTION_SHARE: Final = 0.1
 
-Report = Callable[[int, EtcdError], None]
+type Report = Callable[[int, EtcdError], None]
 _VERSION_FIELD: Final = (b"client-api-version", VERSION.encode())
 
 

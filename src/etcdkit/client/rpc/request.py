@@ -116,7 +116,7 @@ def compare(target: str, key: bytes, result: str, operand: int | bytes) -> rpc.C
     return cmp
 
 
-Operation = rpc.RangeRequest | rpc.PutRequest | rpc.DeleteRangeRequest | rpc.TxnRequest
+type Operation = rpc.RangeRequest | rpc.PutRequest | rpc.DeleteRangeRequest | rpc.TxnRequest
 
 
 def operation(request: Operation) -> rpc.RequestOp:

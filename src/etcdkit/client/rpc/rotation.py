@@ -35,7 +35,7 @@ class Setback(NamedTuple):
 
 
 # By the place of the endpoint. Threads share it without a lock: a lost update only changes a preference.
-Setbacks = dict[int, Setback]
+type Setbacks = dict[int, Setback]
 
 
 class Rotation:

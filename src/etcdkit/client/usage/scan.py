@@ -18,8 +18,8 @@ from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
 from etcdkit.client.usage.tally import UsageRow, UsageTally
 from etcdkit.pb import rpc_pb2 as rpc
 
-Read = Callable[[rpc.RangeRequest], Awaitable[rpc.RangeResponse]]
-KeyRange = tuple[bytes, bytes]  # start and end; the end ZERO_BYTE means: no end
+type Read = Callable[[rpc.RangeRequest], Awaitable[rpc.RangeResponse]]
+type KeyRange = tuple[bytes, bytes]  # start and end; the end ZERO_BYTE means: no end
 
 ALL_KEYS: Final[Sequence[KeyRange]] = ((ZERO_BYTE, ZERO_BYTE),)
 PAGE_KEYS_FIRST: Final = 4

@@ -11,7 +11,7 @@ from etcdkit.proxy.grpc.lease import LeaseProxy
 from etcdkit.proxy.grpc.watch import WatchProxy
 from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
-Methods = dict[bytes, UnaryMethod | StreamMethod]
+type Methods = dict[bytes, UnaryMethod | StreamMethod]
 
 NOT_SERVED: Final = ("KV/RangeStream", "Health/", "Traffic/")
 

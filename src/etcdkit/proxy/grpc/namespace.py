@@ -16,8 +16,8 @@ from etcdkit.pb import kv_pb2 as kv
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.state.mvcc.answer import Steps
 
-Ranged = rpc.RangeRequest | rpc.DeleteRangeRequest | rpc.WatchCreateRequest | rpc.Compare
-KvResponse = rpc.RangeResponse | rpc.PutResponse | rpc.DeleteRangeResponse | rpc.TxnResponse
+type Ranged = rpc.RangeRequest | rpc.DeleteRangeRequest | rpc.WatchCreateRequest | rpc.Compare
+type KvResponse = rpc.RangeResponse | rpc.PutResponse | rpc.DeleteRangeResponse | rpc.TxnResponse
 
 # Each level of a transaction holds a copy of all levels below it.
 NESTED_BYTES_MAX: Final = 64 << 20

@@ -24,7 +24,7 @@ ENTRIES_MAX: Final = 2048
 ANSWER_BYTES_MAX: Final = 64 * 1024
 
 # The token, and the request in its serializable form.
-Name = tuple[bytes, bytes]
+type Name = tuple[bytes, bytes]
 
 
 class CachedRange:

@@ -40,7 +40,7 @@ QUIET_BACKLOG_BYTES_MAX: Final = 4 * BACKLOG_BYTES_MAX
 # The watch id in responses that belong to no single watch.
 NO_WATCH: Final = -1
 
-Name = tuple[bytes, bytes]
+type Name = tuple[bytes, bytes]
 
 
 class ProxiedWatch:

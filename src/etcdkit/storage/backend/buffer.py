@@ -8,8 +8,8 @@ from typing import NoReturn
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.schema import buckets
 
-Table = dict[bytes, bytes | None]
-Tables = tuple[Table, ...]  # One table per bucket number.
+type Table = dict[bytes, bytes | None]
+type Tables = tuple[Table, ...]  # One table per bucket number.
 
 
 def empty_tables() -> Tables:

@@ -20,7 +20,7 @@ ITEM_BYTES: Final = 150
 # A smaller value is not cached when it is read alone: its copies cost little.
 SHARED_BYTES_MIN: Final = 32 * 1024
 
-Fetch = Callable[[Sequence[bytes]], list[bytes | None]]
+type Fetch = Callable[[Sequence[bytes]], list[bytes | None]]
 
 
 class ValueCache:

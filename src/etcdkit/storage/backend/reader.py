@@ -24,7 +24,7 @@ from etcdkit.storage.schema.buckets import Bucket
 # Items read from LMDB at a time: enough to share the cost of a call, few enough that unneeded ones do not matter.
 CHUNK_ITEMS: Final = 1000
 
-Item = tuple[bytes, bytes]
+type Item = tuple[bytes, bytes]
 
 
 class BackendReader:

@@ -17,7 +17,7 @@ import lmdb
 
 from etcdkit.base.invariant import InvariantError, StorageError
 
-Task = Callable[[], Any]
+type Task = Callable[[], Any]
 
 
 class Worker:

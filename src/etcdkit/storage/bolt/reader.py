@@ -22,7 +22,7 @@ from etcdkit.storage.bolt.pages import (
 )
 from etcdkit.storage.bolt.trees import Trees, read_at, read_element_flags
 
-Item = tuple[bytes, bytes]
+type Item = tuple[bytes, bytes]
 
 
 class BoltReader:

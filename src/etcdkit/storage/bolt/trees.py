@@ -23,7 +23,7 @@ from etcdkit.storage.bolt.pages import (
     Meta,
 )
 
-Item = tuple[bytes, bytes]
+type Item = tuple[bytes, bytes]
 
 # Even a tree of 2^63 items with two children per page is not deeper.
 DEPTH_MAX: Final = 64

@@ -32,7 +32,7 @@ from etcdkit.storage.bolt.pages import (
     Meta,
 )
 
-Item = tuple[bytes, bytes]
+type Item = tuple[bytes, bytes]
 
 
 class BoltWriter:

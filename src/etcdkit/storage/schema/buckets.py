@@ -33,7 +33,7 @@ NAMES: Final = (
 )
 COUNT: Final = len(NAMES)
 ALL: Final = tuple(Bucket(number) for number in range(COUNT))
-BY_NAME: Final = {name: Bucket(number) for number, name in enumerate(NAMES)}
+BY_NAME: Final = frozendict({name: Bucket(number) for number, name in enumerate(NAMES)})
 
 # Buckets whose keys may be longer than LMDB allows, because users choose the names. The other buckets hold revisions,
 # ids and fixed words, and grow large or are read on hot paths, so they do without digests.

@@ -53,7 +53,7 @@ class FileBytes:
         return [*system.list_written_ranges(self._fd, start, last), (last, self._size)]
 
 
-Readable = bytes | FileBytes
+type Readable = bytes | FileBytes
 
 
 def read_pieces(data: Readable, start: int = 0, end: int | None = None) -> Iterator[bytes]:

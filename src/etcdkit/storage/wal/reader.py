@@ -32,7 +32,7 @@ from etcdkit.storage.wal.segment import Segment
 _log = logging.getLogger(__name__)
 
 # Called before each segment, with the number of those before it and that of all.
-OnSegment = Callable[[int, int], None]
+type OnSegment = Callable[[int, int], None]
 
 
 class SegmentBytes(NamedTuple):

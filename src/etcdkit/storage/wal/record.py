@@ -33,7 +33,9 @@ STATE: Final = 3
 CRC: Final = 4
 SNAPSHOT: Final = 5
 
-TYPE_NAMES: Final = {METADATA: "metadata", ENTRY: "entry", STATE: "hard state", CRC: "crc", SNAPSHOT: "snapshot"}
+TYPE_NAMES: Final = frozendict(
+    {METADATA: "metadata", ENTRY: "entry", STATE: "hard state", CRC: "crc", SNAPSHOT: "snapshot"}
+)
 # All but crc records carry data.
 DATA_TYPES: Final = frozenset((METADATA, ENTRY, STATE, SNAPSHOT))
 

@@ -21,7 +21,7 @@ ANSWER_SECONDS_MAX: Final = 30.0
 CONGESTED_SECONDS_MAX: Final = 2.0
 _CANCEL_POLL_SECONDS: Final = 0.001
 
-Steps = Generator[None, None, Any]
+type Steps = Generator[None, None, Any]
 
 
 class ChildJob(ABC):

@@ -11,7 +11,7 @@ from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.recognise import is_valid
 from etcdkit.storage.schema.records import encode_lease_id
 
-Item = tuple[Bucket, bytes, bytes]
+type Item = tuple[Bucket, bytes, bytes]
 
 
 def read_unfinished(file: PageFile, roots: Roots, newest: bytes) -> list[Item]:

@@ -39,7 +39,7 @@ from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.recognise import find_bucket, is_valid
 from etcdkit.storage.schema.revisions import decode_revision
 
-Take = Callable[[Bucket, bytes, bytes], None]
+type Take = Callable[[Bucket, bytes, bytes], None]
 
 COMPACTED_KEYS: Final = (meta.SCHEDULED_COMPACT_REVISION, meta.FINISHED_COMPACT_REVISION)
 # Length of the key, then a revision: the end of a node's head and the beginning of its content.
