@@ -119,11 +119,24 @@ def make_extensions() -> list[Extension]:
         multi_file=True,
         separate=[(group, f"etcdkit.{name}") for name, group in groups.items()],
     )
+    mend_throw(Path("build/misc_ops.c"))
     for extension in compiled:
         extension.include_dirs.append("build/etcdkit")  # where mypyc puts the headers of the groups
         # The headers define variables, which all files of a group must share. Hidden functions are called directly.
         extension.extra_compile_args = [*extension.extra_compile_args, "-fcommon", "-fvisibility=hidden"]
     return extensions + compiled
+
+
+def mend_throw(runtime: Path) -> None:
+    """Let this file of mypyc's runtime call `throw()` with one argument. Python has deprecated the form with three.
+
+    A compiled `await` or `yield from` passes each exception on with it. In a program that embeds a member, that would
+    warn; with `-W error`, the warning would replace the exception.
+    """
+    deprecated = "PyObject_CallFunctionObjArgs(_m, type, value, traceback, NULL)"
+    text = runtime.read_text(encoding="utf-8")
+    assert text.count(deprecated) == 1, "mypyc has changed: see whether it still needs this"
+    runtime.write_text(text.replace(deprecated, "PyObject_CallOneArg(_m, value)"), encoding="utf-8")
 
 
 def prepare_build_folder() -> str:

@@ -71,7 +71,6 @@ class Etcd:
     - It does not configure the garbage collector, the allocator, the limit of open files or the program's loggers. With
       a large store, pauses may be longer, and no watchdog reports them.
     - It only turns the collector off while it reads its key index, and hides its lists of keys from it.
-    - The compiled modules emit a `DeprecationWarning` about `throw()`. Do not turn that into an error.
     """
 
     def __init__(self, config: Config, log: logging.Logger) -> None:
