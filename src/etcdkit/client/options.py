@@ -36,10 +36,10 @@ if TYPE_CHECKING:  # not lazy: `dataclass` evaluates the annotations, which woul
 
 ENDPOINT_DEFAULT: Final = "127.0.0.1:2379"
 TIMEOUT_SECONDS_DEFAULT: Final = 5.0
-# A member that is silent for so long is pinged; without an answer the client goes on at another one.
+# A member that is silent for this long is pinged; without a response the client goes on at another one.
 PING_SECONDS: Final = 10.0
 PING_ANSWER_SECONDS: Final = 5.0
-# A call that may be repeated goes to a second member after so long, however long its timeout is.
+# A call that may be repeated goes to a second member after this time, however long its timeout is.
 PATIENCE_SECONDS: Final = 1.5
 # What an `ssl_context` replaces.
 TLS_FLAGS: Final = ("cacert", "cert", "key", "insecure-skip-tls-verify", "insecure-transport")

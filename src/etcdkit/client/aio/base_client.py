@@ -87,9 +87,9 @@ class AsyncBaseClient:
         # end
         # sync: return self._connections.current(is_exposed=True)
 
-    async def call[Answer: Message](
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
-    ) -> Answer:
+    async def call[Response: Message](
+        self, target: Method[Response], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
+    ) -> Response:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.
 
         ```python

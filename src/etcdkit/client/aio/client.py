@@ -118,7 +118,7 @@ class AsyncClient(AsyncKeyCalls):
     # -- leases without a block
 
     async def grant_lease(self, ttl: Ttl, *, timeout: CallTimeout = USE_DEFAULT) -> int:
-        """Return the id of a new lease that nothing renews: it ends after so many seconds, with its keys.
+        """Return the id of a new lease that nothing renews: it ends after that many seconds, with its keys.
 
         ```python
         session = await client.grant_lease(60)
@@ -147,8 +147,8 @@ class AsyncClient(AsyncKeyCalls):
         ```
         """
         request = rpc.LeaseTimeToLiveRequest(ID=lease_id(lease))
-        answer = await self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
-        return answer.TTL if answer.TTL >= 0 else None
+        response = await self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
+        return response.TTL if response.TTL >= 0 else None
 
     async def revoke_lease(self, lease: AsyncLease | int, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """End a lease now, and delete its keys. It may have ended already.
@@ -185,7 +185,7 @@ class AsyncClient(AsyncKeyCalls):
         return AsyncWatch(self.open_watch(request), self.space, self)
 
     def lease(self, ttl: Ttl = 10) -> AsyncLease:
-        """Return a lease of so many seconds, which is renewed while its block runs.
+        """Return a lease of that many seconds, which is renewed while its block runs.
 
         ```python
         async with client.lease(ttl=10) as lease:
@@ -246,7 +246,7 @@ class AsyncClient(AsyncKeyCalls):
             print(job.text)
         ```
 
-        Its workers move a job to `queue.failed()` after so many `attempts`, and keep the id of a finished job in use
+        Its workers move a job to `queue.failed()` after that many `attempts`, and keep the id of a finished job in use
         for `keep_ids`.
         """
         return AsyncJobQueue(self, name, ttl, attempts, keep_ids)

@@ -84,18 +84,18 @@ class AsyncMaintenance:
         print(status.version, status.db_size)
         ```
         """
-        answer = await self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), endpoint, timeout=timeout)
+        response = await self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), endpoint, timeout=timeout)
         return Status(
-            answer.header.member_id,
-            answer.version,
-            answer.dbSize,
-            answer.dbSizeInUse,
-            answer.leader,
-            answer.raftTerm,
-            answer.raftIndex,
-            answer.raftAppliedIndex,
-            answer.isLearner,
-            tuple(answer.errors),
+            response.header.member_id,
+            response.version,
+            response.dbSize,
+            response.dbSizeInUse,
+            response.leader,
+            response.raftTerm,
+            response.raftIndex,
+            response.raftAppliedIndex,
+            response.isLearner,
+            tuple(response.errors),
         )
 
     async def compact(self, revision: int, *, physical: bool = False, timeout: CallTimeout = USE_DEFAULT) -> None:
@@ -128,8 +128,8 @@ class AsyncMaintenance:
         ```
         """
         request = rpc.HashKVRequest(revision=revision)
-        answer = await self._client.call(method.MAINTENANCE_HASH_KV, request, endpoint, timeout=timeout)
-        return answer.hash
+        response = await self._client.call(method.MAINTENANCE_HASH_KV, request, endpoint, timeout=timeout)
+        return response.hash
 
     async def alarms(self) -> list[Alarm]:
         """Return the raised alarms.
@@ -140,8 +140,8 @@ class AsyncMaintenance:
         ```
         """
         request = rpc.AlarmRequest(action=rpc.AlarmRequest.GET)
-        answer = await self._client.call(method.MAINTENANCE_ALARM, request)
-        return [Alarm(alarm.memberID, rpc.AlarmType.Name(alarm.alarm)) for alarm in answer.alarms]
+        response = await self._client.call(method.MAINTENANCE_ALARM, request)
+        return [Alarm(alarm.memberID, rpc.AlarmType.Name(alarm.alarm)) for alarm in response.alarms]
 
     async def disarm(self) -> None:
         """Clear all alarms, after their cause is gone.
@@ -240,5 +240,5 @@ class AsyncMaintenance:
         return await self._downgrade(rpc.DowngradeRequest(action=rpc.DowngradeRequest.CANCEL))
 
     async def _downgrade(self, request: rpc.DowngradeRequest) -> str:
-        answer = await self._client.call(method.MAINTENANCE_DOWNGRADE, request)
-        return answer.version
+        response = await self._client.call(method.MAINTENANCE_DOWNGRADE, request)
+        return response.version

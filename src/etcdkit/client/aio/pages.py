@@ -26,17 +26,17 @@ async def read_pages(
     has_pages = request.sort_target == rpc.RangeRequest.KEY and page > 0
     while True:
         request.limit = min(page, limit or page) if has_pages else limit or 0
-        answer = await client.call(method.KV_RANGE, request, timeout=timeout)
-        yield answer
+        response = await client.call(method.KV_RANGE, request, timeout=timeout)
+        yield response
         if limit is not None:
-            limit -= len(answer.kvs)
-        if not answer.more or limit == 0:
+            limit -= len(response.kvs)
+        if not response.more or limit == 0:
             return
         if request.sort_order == rpc.RangeRequest.DESCEND:
-            request.range_end = answer.kvs[-1].key
+            request.range_end = response.kvs[-1].key
         else:
-            request.key = answer.kvs[-1].key + b"\0"
-        request.revision = request.revision or answer.header.revision
+            request.key = response.kvs[-1].key + b"\0"
+        request.revision = request.revision or response.header.revision
 
 
 async def read_prefix(
@@ -47,7 +47,7 @@ async def read_prefix(
     found: list[KeyValue] = []
     first, end = client.space.prefix(prefix)
     request = rpc.RangeRequest(key=first, range_end=end)
-    async for answer in read_pages(client, request, timeout=timeout):
-        revision = revision or answer.header.revision
-        found += client.space.kvs(answer.kvs)
+    async for response in read_pages(client, request, timeout=timeout):
+        revision = revision or response.header.revision
+        found += client.space.kvs(response.kvs)
     return revision, found

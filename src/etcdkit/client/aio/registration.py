@@ -36,10 +36,10 @@ class AsyncRegistrationHold(AsyncHold):
         entry = put_request(key, self._value, lease=self._lease.id)
         request = txn_request([compare("create", key, "=", 0)], [entry], [range_request(key)])
         with suppress(PermissionDenied):  # the condition needs the right to read
-            answer = await wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
-            if answer.succeeded:
-                return key, answer.header.revision
-            found = answer.responses[0].response_range.kvs[0]
+            response = await wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+            if response.succeeded:
+                return key, response.header.revision
+            found = response.responses[0].response_range.kvs[0]
             if found.lease == self._lease.id:  # an earlier attempt of this call has written it
                 return key, found.mod_revision
         # A plain put cannot fail over: a late copy of it would overwrite a newer value.

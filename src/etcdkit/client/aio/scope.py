@@ -42,9 +42,9 @@ class AsyncScope:
     def rpc(self) -> AsyncRpcClient:
         return self._client.rpc
 
-    async def call[Answer: Message](
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
-    ) -> Answer:
+    async def call[Response: Message](
+        self, target: Method[Response], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
+    ) -> Response:
         endpoints = (endpoint,) if endpoint else ()
         return await self._send(lambda: self._client.call(target, request, *endpoints, timeout=timeout))
 

@@ -24,7 +24,7 @@ from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import KeyValue
 from etcdkit.pb import rpc_pb2 as rpc
 
-# In each conflict another writer succeeds. So many in a row mean, for example, that the function writes the key itself.
+# In each conflict another writer succeeds. This many in a row suggest that the function writes the key itself.
 ATTEMPTS_MAX: Final = 1_000
 # The pause after a conflict is random, and its bound grows: writers that have met do not meet again at once.
 PAUSE_SECONDS_STEP: Final = 0.002
@@ -91,14 +91,14 @@ class AsyncStm:
         while name not in self._read:
             request = rpc.RangeRequest(key=self._client.space.key(name), revision=self._revision)
             try:
-                answer = await self._client.call(method.KV_RANGE, request, timeout=self._attempts.timeout)
+                response = await self._client.call(method.KV_RANGE, request, timeout=self._attempts.timeout)
             except Compacted:
                 self._is_compacted = True
                 raise
-            self._revision = self._revision or answer.header.revision
+            self._revision = self._revision or response.header.revision
             # Of first reads that run side by side, only one chooses the revision; the others are repeated.
-            if self._revision in (request.revision, answer.header.revision):
-                self._read[name] = self._client.space.kv(answer.kvs[0]) if answer.kvs else None
+            if self._revision in (request.revision, response.header.revision):
+                self._read[name] = self._client.space.kv(response.kvs[0]) if response.kvs else None
         return self._read[name]
 
     def put(self, key: Text, value: Text, *, lease: AsyncLease | int | None = None) -> None:

@@ -122,9 +122,7 @@ class AsyncTxn:
             _build(otherwise, space, revision),
         )
         target = method.KV_TXN_READ if is_read_only(request) else method.KV_TXN
-        answer = await client.call(target, request, timeout=timeout)
-        operations = then if answer.succeeded else otherwise
-        results = [
-            operation.read(response, space) for operation, response in zip(operations, answer.responses, strict=True)
-        ]
-        return TxnResult(answer.succeeded, answer.header.revision, results)
+        response = await client.call(target, request, timeout=timeout)
+        operations = then if response.succeeded else otherwise
+        results = [operation.read(part, space) for operation, part in zip(operations, response.responses, strict=True)]
+        return TxnResult(response.succeeded, response.header.revision, results)

@@ -51,8 +51,8 @@ from etcdkit.transport.grpc.client_call import unary_result
 from etcdkit.transport.grpc.keepalive import Keepalive
 
 COMMAND_SECONDS_DEFAULT: Final = 5.0
-# A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
-LOGIN_PATIENCE_FACTOR: Final = 2
+# A login is slow on a sound member, too, and asking another one doubles its cost: its hedge delay is this much longer.
+LOGIN_HEDGE_FACTOR: Final = 2
 # The part of a command's timeout that the question for its cause may add.
 QUESTION_SHARE: Final = 0.1
 
@@ -106,8 +106,8 @@ class AsyncCaller:
     ) -> None:
         """`request_bytes_max`: larger requests are refused without being sent. None: the cluster's limit decides.
         `response_bytes_max`: a larger response fails its call. `token`: sent with each call, if there is no user.
-        `login`: shared with other clients. `patience_seconds`: after so long at the latest, a read or a renewal is also
-        sent to another member. `setbacks`: shared with other clients of the same endpoints."""
+        `login`: shared with other clients. `patience_seconds`: after this time at the latest, a read or a renewal is
+        also sent to another member. `setbacks`: shared with other clients of the same endpoints."""
         self.endpoints = [Endpoint(text) for text in endpoints]
         self.health = Health(self.endpoints, setbacks, needs_tls=bool(password or token) and ssl_context is not None)
         dialing = Dialing(
@@ -130,7 +130,7 @@ class AsyncCaller:
         # If set, a timeout is followed by a question to a member. Gets the member's address if it has no leader.
         self.on_no_leader: Callable[[str], None] | None = None
         self.patience_seconds = patience_seconds
-        self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
+        self.limited_seconds = 0.0  # How long a call waits for a member's limits, in addition to its timeout.
         self._login = (login or AsyncLogin(None)) if user else AsyncLogin(token, can_log_in=False)
         self._was_connected = False
         self._refused_by: int | None = None  # the place of the last refusal, if it had given that token itself
@@ -144,9 +144,9 @@ class AsyncCaller:
     def _add_services(self) -> None:
         """For the subclass, so that it need not repeat the arguments above."""
 
-    async def call[Answer: Message](
-        self, target: Method[Answer], request: Message, timeout: RpcTimeout = USE_DEFAULT
-    ) -> Answer:
+    async def call[Response: Message](
+        self, target: Method[Response], request: Message, timeout: RpcTimeout = USE_DEFAULT
+    ) -> Response:
         """Make one unary call, and repeat it if that is safe. `timeout` in seconds covers all attempts."""
         body = request.SerializeToString()
         endpoints = len(self.health.endpoints)
@@ -206,9 +206,9 @@ class AsyncCaller:
         connection, token = await self._prepare(deadline)
         channel = connection.channel
         # async only
-        patience = self.patience_seconds if len(self.health.endpoints) > 1 else inf
+        hedge_delay = self.patience_seconds if len(self.health.endpoints) > 1 else inf
         try:
-            channel = await connection.wait_stream_channel(min(monotonic() + patience, deadline or inf))
+            channel = await connection.wait_stream_channel(min(monotonic() + hedge_delay, deadline or inf))
         except EtcdError as error:
             self._note_failure(connection, error)
             raise
@@ -329,7 +329,7 @@ class AsyncCaller:
             self._note_failure(connection, error)
             self._login.note_failure(token, classify(error), monotonic())
 
-    async def _attempt[Answer: Message](self, target: Method[Answer], body: bytes, attempts: Attempts) -> bytes:
+    async def _attempt[Response: Message](self, target: Method[Response], body: bytes, attempts: Attempts) -> bytes:
         deadline, pool = attempts.deadline, self._pool
         if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
             text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
@@ -349,16 +349,16 @@ class AsyncCaller:
         began_at = monotonic()
         remaining = None if deadline is None else deadline - began_at
         is_brief = remaining is not None and remaining < ANSWER_SECONDS
-        patience = inf
+        hedge_delay = inf
         if target.is_hedged and (endpoints := len(self.health.endpoints)) > 1:
-            most = self.patience_seconds * (LOGIN_PATIENCE_FACTOR if is_login else 1)
-            patience = most if remaining is None else min(most, remaining / endpoints)
+            most = self.patience_seconds * (LOGIN_HEDGE_FACTOR if is_login else 1)
+            hedge_delay = most if remaining is None else min(most, remaining / endpoints)
         try:
-            if patience == inf:
-                answer: bytes | None = await connection.channel.unary(target.path, body, remaining, metadata)
+            if hedge_delay == inf:
+                response: bytes | None = await connection.channel.unary(target.path, body, remaining, metadata)
             else:
                 call = await connection.channel.begin(target.path, body, deadline, metadata)
-                answer = unary_result(call.stream) if await call.wait(monotonic() + patience) else None
+                response = unary_result(call.stream) if await call.wait(monotonic() + hedge_delay) else None
         except EtcdError as error:
             self._note_failure(connection, error, is_brief=is_brief)
             self._login.note_failure(token, classify(error), monotonic())
@@ -367,12 +367,12 @@ class AsyncCaller:
             self._note_cancelled(connection, began_at)
             raise
         if is_login:
-            self._login.issuer = None if answer is None else connection.place
-        if answer is None:
+            self._login.issuer = None if response is None else connection.place
+        if response is None:
             attempts.note_hedged()
-            read = AsyncHedgedRead(self, pool, target.path, body, deadline, patience)
+            read = AsyncHedgedRead(self, pool, target.path, body, deadline, hedge_delay)
             try:
-                answer = await read.finish(connection, call, metadata, is_brief)
+                response = await read.finish(connection, call, metadata, is_brief)
             except EtcdError as error:
                 self._login.note_failure(token, classify(error), monotonic())
                 raise
@@ -384,7 +384,7 @@ class AsyncCaller:
         self._login.note_answer(monotonic())
         if not is_login:
             self.on_attempt(None)
-        return answer
+        return response
 
     async def _prepare(self, deadline: float | None, *, is_call: bool = False) -> tuple[AsyncConnection, bytes]:
         """Return the connection and the token for one attempt."""

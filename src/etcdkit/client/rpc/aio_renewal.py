@@ -13,8 +13,8 @@ from etcdkit.client.rpc.aio_pool import CANCELLATION
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.channel import ClientStream
 
-# A member gets at least so long for its answer before another one is asked.
-PATIENCE_SECONDS_MIN: Final = 1.0
+# A member gets at least this long for its response before another one is asked.
+ATTEMPT_SECONDS_MIN: Final = 1.0
 # What is assumed to be left of a lease whose TTL is not known yet.
 LEFT_SECONDS_DEFAULT: Final = 5.0
 
@@ -30,36 +30,36 @@ class AsyncRenewal:
         self.sent_at = -inf  # of the last request; if that is answered, the lease lasts at least one TTL from then
 
     async def renew(self, seconds: method.RpcTimeout) -> rpc.LeaseKeepAliveResponse:
-        """Renew the lease within that time; a TTL of 0 in the answer says that it does not exist. Raise EtcdError."""
+        """Renew the lease within that time; a TTL of 0 in the response says that it does not exist. Raise EtcdError."""
         deadline = self._client.deadline(seconds)
         endpoints = len(self._client.endpoints)
-        left = self._left_seconds if deadline is None else deadline - monotonic()
-        patience = max(left / max(endpoints, 2), PATIENCE_SECONDS_MIN)
+        left_seconds = self._left_seconds if deadline is None else deadline - monotonic()
+        attempt_timeout = max(left_seconds / max(endpoints, 2), ATTEMPT_SECONDS_MIN)
         # It doubles with each silence, so that a cluster that is slow everywhere gets the time that it needs.
-        limit = self._client.patience_seconds
+        timeout_max = self._client.patience_seconds
         attempts = Attempts(KEEP_ALIVE, endpoints, deadline, can_log_in=self._client.has_user)
         pool = self._client._pool
         while True:
             began_at = monotonic()
             try:
                 pool.check_open()
-                answer = await self._attempt(deadline, min(patience, limit))
+                response = await self._attempt(deadline, min(attempt_timeout, timeout_max))
             except EtcdError as error:
                 lost = self._stream
                 self.close()
                 pause = self._client.retry(attempts, lost, method.LEASE_KEEP_ALIVE_PATH, error)
-                await pool.pause(min(pause, left / 10), deadline)
+                await pool.pause(min(pause, left_seconds / 10), deadline)
                 if classify(error) is Failure.TIMED_OUT:
-                    limit *= 2
+                    timeout_max *= 2
             except BaseException as error:
                 if self._stream is not None and isinstance(error, CANCELLATION):
                     self._client._note_cancelled(self._client.connection_of(self._stream), began_at)
                 self.close()  # the next renewal would take the answer to this one for its own
                 raise
             else:
-                self._left_seconds = answer.TTL - answer.TTL / KEEP_ALIVES_PER_TTL
+                self._left_seconds = response.TTL - response.TTL / KEEP_ALIVES_PER_TTL
                 self._client.on_attempt(None)
-                return answer
+                return response
 
     def close(self) -> None:
         """End the stream; a later renewal opens another one."""
@@ -73,15 +73,15 @@ class AsyncRenewal:
     def __exit__(self, *exc_info: object) -> None:
         self.close()
 
-    async def _attempt(self, deadline: float | None, patience: float) -> rpc.LeaseKeepAliveResponse:
+    async def _attempt(self, deadline: float | None, attempt_timeout: float) -> rpc.LeaseKeepAliveResponse:
         if self._stream is None:
             self._stream = await self._client.open_stream(method.LEASE_KEEP_ALIVE_PATH, deadline, renews_token=False)
         stream = self._stream
         if len(self._client.endpoints) == 1 and stream.channel is self._client.connection_of(stream).channel:
-            patience = inf  # there is no better way to the cluster
+            attempt_timeout = inf  # there is no better way to the cluster
         self.sent_at = monotonic()
         await stream.write(self._request)
-        seconds = patience if deadline is None else min(patience, max(deadline - monotonic(), 0.0))
+        seconds = attempt_timeout if deadline is None else min(attempt_timeout, max(deadline - monotonic(), 0.0))
         try:
             message = await self._client._pool.read(stream, None if seconds == inf else seconds)
         except TimeoutError:

@@ -99,10 +99,10 @@ class Leases(_Service):
     async def keep_alive_once(self, lease_id: int, *, timeout: RpcTimeout = None) -> rpc.LeaseKeepAliveResponse:
         """Renew a lease once. Raises LeaseNotFound if it does not exist."""
         with self.renewal(lease_id) as renewal:
-            answer = await renewal.renew(timeout)
-        if answer.TTL <= 0:
+            response = await renewal.renew(timeout)
+        if response.TTL <= 0:
             raise LeaseNotFound
-        return answer
+        return response
 
     async def keep_alive(self, lease_id: int) -> AsyncIterator[rpc.LeaseKeepAliveResponse]:
         """Renew a lease for ever, at intervals of a third of its TTL; yields each response, and ends when the lease is
@@ -113,9 +113,9 @@ class Leases(_Service):
         """
         pool = self._client._pool
         with self.renewal(lease_id) as renewal:
-            while (answer := await renewal.renew(None)).TTL > 0:
-                yield answer
-                await pool.pause(answer.TTL / attempts.KEEP_ALIVES_PER_TTL)
+            while (response := await renewal.renew(None)).TTL > 0:
+                yield response
+                await pool.pause(response.TTL / attempts.KEEP_ALIVES_PER_TTL)
                 pool.check_open()
 
 
@@ -190,8 +190,8 @@ class Maintenance(_Service):
         disarmed, pool = rpc.AlarmResponse(), self._client._pool
         for raised in (await self.alarms(timeout=timeout)).alarms:
             pool.check_open()
-            answer = await self.disarm(raised.memberID, raised.alarm, timeout=timeout)
-            disarmed.alarms.extend(answer.alarms)
+            response = await self.disarm(raised.memberID, raised.alarm, timeout=timeout)
+            disarmed.alarms.extend(response.alarms)
         return disarmed
 
     async def snapshot(self, open_timeout: RpcTimeout = None) -> AsyncIterator[rpc.SnapshotResponse]:

@@ -162,5 +162,5 @@ class AsyncWatchStream(ABC):
     async def _verify(self, end: float) -> None:
         request = range_request(self.state.key or ZERO_BYTE, count_only=True)
         timeout = method.USE_DEFAULT if end == inf else max(end - monotonic(), VERIFY_SECONDS_MIN)
-        answer = await self._client.call(method.KV_RANGE, request, timeout)
-        self.state.note_verified(answer.header, monotonic())
+        response = await self._client.call(method.KV_RANGE, request, timeout)
+        self.state.note_verified(response.header, monotonic())

@@ -34,19 +34,19 @@ class OwnWatcher(Watcher):
 
     def __init__(self, client: RpcClient, request: rpc.WatchCreateRequest) -> None:
         super().__init__(client, request)
-        self._turn = threading.Lock()  # held by the thread that uses the connection
+        self._mutex = threading.Lock()  # held by the thread that uses the connection
         self._opening: _Opening | None = None
 
     def start(self, timeout: RpcTimeout = None) -> None:
-        with self._own_turn(None):
+        with self._locked(None):
             super().start(timeout)
 
     def next_update(self, timeout: float | None = None) -> Update:
-        with self._own_turn(timeout):
+        with self._locked(timeout):
             return super().next_update(timeout)
 
     def request_progress(self) -> None:
-        with self._own_turn(None):
+        with self._locked(None):
             super().request_progress()
 
     def close(self) -> None:
@@ -96,20 +96,20 @@ class OwnWatcher(Watcher):
             raise EtcdError("the watch belongs to the parent process: make a new one with client.watch()")
 
     @contextmanager
-    def _own_turn(self, timeout: float | None) -> Iterator[None]:
+    def _locked(self, timeout: float | None) -> Iterator[None]:
         self._check_process()
-        if not self._turn.acquire(timeout=-1 if timeout is None else min(timeout, WAIT_SECONDS_MAX)):
+        if not self._mutex.acquire(timeout=-1 if timeout is None else min(timeout, WAIT_SECONDS_MAX)):
             raise TimeoutError("another thread reads the watch")
         try:
             yield
         finally:
-            self._turn.release()
+            self._mutex.release()
             if self.is_closed:
                 self._disconnect()
 
     def _disconnect(self) -> None:
-        """Close the connection, unless a thread still uses it: that one does it at the end of its turn."""
-        if self._turn.acquire(blocking=False):
+        """Close the connection, unless a thread still uses it: that one does it when it releases the mutex."""
+        if self._mutex.acquire(blocking=False):
             if self._opening is None or self._opening.is_over.is_set():
                 self._client.close()
-            self._turn.release()
+            self._mutex.release()

@@ -100,10 +100,10 @@ class Leases(_Service):
     def keep_alive_once(self, lease_id: int, *, timeout: RpcTimeout = None) -> rpc.LeaseKeepAliveResponse:
         """Renew a lease once. Raises LeaseNotFound if it does not exist."""
         with self.renewal(lease_id) as renewal:
-            answer = renewal.renew(timeout)
-        if answer.TTL <= 0:
+            response = renewal.renew(timeout)
+        if response.TTL <= 0:
             raise LeaseNotFound
-        return answer
+        return response
 
     def keep_alive(self, lease_id: int) -> Iterator[rpc.LeaseKeepAliveResponse]:
         """Renew a lease for ever, at intervals of a third of its TTL; yields each response, and ends when the lease is
@@ -114,9 +114,9 @@ class Leases(_Service):
         """
         pool = self._client._pool
         with self.renewal(lease_id) as renewal:
-            while (answer := renewal.renew(None)).TTL > 0:
-                yield answer
-                pool.pause(answer.TTL / attempts.KEEP_ALIVES_PER_TTL)
+            while (response := renewal.renew(None)).TTL > 0:
+                yield response
+                pool.pause(response.TTL / attempts.KEEP_ALIVES_PER_TTL)
                 pool.check_open()
 
 
@@ -187,8 +187,8 @@ class Maintenance(_Service):
         disarmed, pool = rpc.AlarmResponse(), self._client._pool
         for raised in (self.alarms(timeout=timeout)).alarms:
             pool.check_open()
-            answer = self.disarm(raised.memberID, raised.alarm, timeout=timeout)
-            disarmed.alarms.extend(answer.alarms)
+            response = self.disarm(raised.memberID, raised.alarm, timeout=timeout)
+            disarmed.alarms.extend(response.alarms)
         return disarmed
 
     def snapshot(self, open_timeout: RpcTimeout = None) -> Iterator[rpc.SnapshotResponse]:

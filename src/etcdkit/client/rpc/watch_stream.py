@@ -163,5 +163,5 @@ class WatchStream(ABC):
     def _verify(self, end: float) -> None:
         request = range_request(self.state.key or ZERO_BYTE, count_only=True)
         timeout = method.USE_DEFAULT if end == inf else max(end - monotonic(), VERIFY_SECONDS_MIN)
-        answer = self._client.call(method.KV_RANGE, request, timeout)
-        self.state.note_verified(answer.header, monotonic())
+        response = self._client.call(method.KV_RANGE, request, timeout)
+        self.state.note_verified(response.header, monotonic())

@@ -82,9 +82,9 @@ class BaseClient:
         """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
         return self._connections.current(is_exposed=True)
 
-    def call[Answer: Message](
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
-    ) -> Answer:
+    def call[Response: Message](
+        self, target: Method[Response], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
+    ) -> Response:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.
 
         ```python

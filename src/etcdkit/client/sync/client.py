@@ -119,7 +119,7 @@ class Client(KeyCalls):
     # -- leases without a block
 
     def grant_lease(self, ttl: Ttl, *, timeout: CallTimeout = USE_DEFAULT) -> int:
-        """Return the id of a new lease that nothing renews: it ends after so many seconds, with its keys.
+        """Return the id of a new lease that nothing renews: it ends after that many seconds, with its keys.
 
         ```python
         session = client.grant_lease(60)
@@ -148,8 +148,8 @@ class Client(KeyCalls):
         ```
         """
         request = rpc.LeaseTimeToLiveRequest(ID=lease_id(lease))
-        answer = self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
-        return answer.TTL if answer.TTL >= 0 else None
+        response = self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
+        return response.TTL if response.TTL >= 0 else None
 
     def revoke_lease(self, lease: Lease | int, *, timeout: CallTimeout = USE_DEFAULT) -> None:
         """End a lease now, and delete its keys. It may have ended already.
@@ -186,7 +186,7 @@ class Client(KeyCalls):
         return Watch(self.open_watch(request), self.space, self)
 
     def lease(self, ttl: Ttl = 10) -> Lease:
-        """Return a lease of so many seconds, which is renewed while its block runs.
+        """Return a lease of that many seconds, which is renewed while its block runs.
 
         ```python
         with client.lease(ttl=10) as lease:
@@ -245,7 +245,7 @@ class Client(KeyCalls):
             print(job.text)
         ```
 
-        Its workers move a job to `queue.failed()` after so many `attempts`, and keep the id of a finished job in use
+        Its workers move a job to `queue.failed()` after that many `attempts`, and keep the id of a finished job in use
         for `keep_ids`.
         """
         return JobQueue(self, name, ttl, attempts, keep_ids)

@@ -41,8 +41,8 @@ class KeyCalls(BaseClient):
         """
         revision = to_number(revision or 0, "revision")
         request = rpc.RangeRequest(key=self.space.key(key), revision=revision, serializable=serializable)
-        answer = self.call(method.KV_RANGE, request, timeout=timeout)
-        return self.space.kv(answer.kvs[0]) if answer.kvs else None
+        response = self.call(method.KV_RANGE, request, timeout=timeout)
+        return self.space.kv(response.kvs[0]) if response.kvs else None
 
     def scan(
         self,
@@ -70,7 +70,7 @@ class KeyCalls(BaseClient):
         `start`, `end`: only the keys from `start` on and before `end`; both are whole keys. `order`: by "key", by the
         revision of "create" or "mod", by "version" or by "value". With `keys_only`, etcd 3.7 also leaves out `lease`.
 
-        In the order of keys they are read in pages of so many keys; in other orders with one request. Raise Compacted
+        In the order of keys they are read in pages of `page` keys; in other orders with one request. Raise Compacted
         if the revision is removed meanwhile.
         """
         request = sorted_range(order, reverse=reverse)
@@ -81,8 +81,8 @@ class KeyCalls(BaseClient):
             return
         request.key, request.range_end = bounds
         request.revision, request.keys_only = to_number(revision or 0, "revision"), keys_only
-        for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
-            yield from self.space.kvs(answer.kvs)
+        for response in read_pages(self, request, page=page, limit=limit, timeout=timeout):
+            yield from self.space.kvs(response.kvs)
 
     def read_all(self, prefix: Text = "", *, timeout: CallTimeout = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
         """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.
@@ -132,8 +132,8 @@ class KeyCalls(BaseClient):
         """
         first, end = self.space.prefix(prefix)
         request = rpc.RangeRequest(key=first, range_end=end, count_only=True)
-        answer = self.call(method.KV_RANGE, request, timeout=timeout)
-        return answer.count
+        response = self.call(method.KV_RANGE, request, timeout=timeout)
+        return response.count
 
     def put(
         self,
@@ -150,15 +150,15 @@ class KeyCalls(BaseClient):
         revision = client.put("price", "12")
         ```
 
-        `ttl`: the key gets a lease of its own, and is deleted after so many seconds. That takes a second request.
+        `ttl`: the key gets a lease of its own, and is deleted after that many seconds. That takes a second request.
         """
         request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
         if ttl is None:
-            answer = self.call(method.KV_PUT, request, timeout=timeout)
+            response = self.call(method.KV_PUT, request, timeout=timeout)
         else:
             with OwnLease(partial(self.call, timeout=timeout), request, ttl):
-                answer = self.call(method.KV_PUT, request, timeout=timeout)
-        return answer.header.revision
+                response = self.call(method.KV_PUT, request, timeout=timeout)
+        return response.header.revision
 
     def put_new(
         self,
@@ -199,7 +199,7 @@ class KeyCalls(BaseClient):
         if not hasattr(found, "mod_revision"):
             raise TypeError(f"replace() takes a key that get() has returned, not {type(found).__name__}")
         request = rpc.PutRequest(key=self.space.key(found.key), value=to_bytes(value), lease=found.lease)
-        # An answer without values may lack the lease: then the cluster must keep the one that it knows.
+        # A response without values may lack the lease: then the cluster must keep the one that it knows.
         request.ignore_lease = found.mod_revision > 0 and not found.lease
         return self._put_if("mod", found.mod_revision, request, timeout)
 
@@ -258,8 +258,8 @@ class KeyCalls(BaseClient):
         ```
         """
         request = rpc.DeleteRangeRequest(key=self.space.key(key))
-        answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
-        return answer.deleted > 0
+        response = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
+        return response.deleted > 0
 
     def delete_prefix(self, prefix: Text, *, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Delete all keys that begin with `prefix`; return how many there were.
@@ -270,8 +270,8 @@ class KeyCalls(BaseClient):
         """
         first, end = self.space.prefix(prefix)
         request = rpc.DeleteRangeRequest(key=first, range_end=end)
-        answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
-        return answer.deleted
+        response = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
+        return response.deleted
 
     def remove(self, key: Text | None = None, *, prefix: Text | None = None, timeout: CallTimeout = USE_DEFAULT) -> int:
         """Delete a key, or all that begin with `prefix`; return the revision of that, as `put` does.
@@ -296,5 +296,5 @@ class KeyCalls(BaseClient):
 
     def _put_if(self, field: str, revision: int, put: rpc.PutRequest, timeout: CallTimeout) -> int | None:
         request = txn_request([compare(field, put.key, "=", revision)], [put])
-        answer = self.call(method.KV_TXN, request, timeout=timeout)
-        return answer.header.revision if answer.succeeded else None
+        response = self.call(method.KV_TXN, request, timeout=timeout)
+        return response.header.revision if response.succeeded else None

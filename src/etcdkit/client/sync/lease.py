@@ -177,18 +177,18 @@ class Lease:
                     client = borrow_rpc(self._keeper.client)
                     renewal = client.lease.renewal(number)
                 try:
-                    answer = renewal.renew(lost.expires_at - began_at)
+                    response = renewal.renew(lost.expires_at - began_at)
                 except EtcdError as error:
                     logger().info("lease %x was not renewed: %s", number, error.reason or error)
                     was_closed = client is not borrow_rpc(self._keeper.client)
                     pause = 0.0 if was_closed else min(RETRY_SECONDS, self.ttl / KEEP_ALIVES_PER_TTL)
                     continue
-                if answer.TTL <= 0:
+                if response.TTL <= 0:
                     if not lost.is_set():
                         logger().warning("lease %x is lost: it has expired or was revoked", number)
                     return
-                lost.expires_at, self._has_looked = began_at + answer.TTL, False
-                pause = began_at + answer.TTL / KEEP_ALIVES_PER_TTL - monotonic()  # the answer may have taken long
+                lost.expires_at, self._has_looked = began_at + response.TTL, False
+                pause = began_at + response.TTL / KEEP_ALIVES_PER_TTL - monotonic()  # the answer may have taken long
         finally:
             renewal.close()
             if not stopping.is_set():

@@ -85,18 +85,18 @@ class Maintenance:
         print(status.version, status.db_size)
         ```
         """
-        answer = self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), endpoint, timeout=timeout)
+        response = self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), endpoint, timeout=timeout)
         return Status(
-            answer.header.member_id,
-            answer.version,
-            answer.dbSize,
-            answer.dbSizeInUse,
-            answer.leader,
-            answer.raftTerm,
-            answer.raftIndex,
-            answer.raftAppliedIndex,
-            answer.isLearner,
-            tuple(answer.errors),
+            response.header.member_id,
+            response.version,
+            response.dbSize,
+            response.dbSizeInUse,
+            response.leader,
+            response.raftTerm,
+            response.raftIndex,
+            response.raftAppliedIndex,
+            response.isLearner,
+            tuple(response.errors),
         )
 
     def compact(self, revision: int, *, physical: bool = False, timeout: CallTimeout = USE_DEFAULT) -> None:
@@ -129,8 +129,8 @@ class Maintenance:
         ```
         """
         request = rpc.HashKVRequest(revision=revision)
-        answer = self._client.call(method.MAINTENANCE_HASH_KV, request, endpoint, timeout=timeout)
-        return answer.hash
+        response = self._client.call(method.MAINTENANCE_HASH_KV, request, endpoint, timeout=timeout)
+        return response.hash
 
     def alarms(self) -> list[Alarm]:
         """Return the raised alarms.
@@ -141,8 +141,8 @@ class Maintenance:
         ```
         """
         request = rpc.AlarmRequest(action=rpc.AlarmRequest.GET)
-        answer = self._client.call(method.MAINTENANCE_ALARM, request)
-        return [Alarm(alarm.memberID, rpc.AlarmType.Name(alarm.alarm)) for alarm in answer.alarms]
+        response = self._client.call(method.MAINTENANCE_ALARM, request)
+        return [Alarm(alarm.memberID, rpc.AlarmType.Name(alarm.alarm)) for alarm in response.alarms]
 
     def disarm(self) -> None:
         """Clear all alarms, after their cause is gone.
@@ -241,5 +241,5 @@ class Maintenance:
         return self._downgrade(rpc.DowngradeRequest(action=rpc.DowngradeRequest.CANCEL))
 
     def _downgrade(self, request: rpc.DowngradeRequest) -> str:
-        answer = self._client.call(method.MAINTENANCE_DOWNGRADE, request)
-        return answer.version
+        response = self._client.call(method.MAINTENANCE_DOWNGRADE, request)
+        return response.version

@@ -27,17 +27,17 @@ def read_pages(
     has_pages = request.sort_target == rpc.RangeRequest.KEY and page > 0
     while True:
         request.limit = min(page, limit or page) if has_pages else limit or 0
-        answer = client.call(method.KV_RANGE, request, timeout=timeout)
-        yield answer
+        response = client.call(method.KV_RANGE, request, timeout=timeout)
+        yield response
         if limit is not None:
-            limit -= len(answer.kvs)
-        if not answer.more or limit == 0:
+            limit -= len(response.kvs)
+        if not response.more or limit == 0:
             return
         if request.sort_order == rpc.RangeRequest.DESCEND:
-            request.range_end = answer.kvs[-1].key
+            request.range_end = response.kvs[-1].key
         else:
-            request.key = answer.kvs[-1].key + b"\0"
-        request.revision = request.revision or answer.header.revision
+            request.key = response.kvs[-1].key + b"\0"
+        request.revision = request.revision or response.header.revision
 
 
 def read_prefix(client: Store, prefix: Text, *, timeout: CallTimeout = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
@@ -46,7 +46,7 @@ def read_prefix(client: Store, prefix: Text, *, timeout: CallTimeout = USE_DEFAU
     found: list[KeyValue] = []
     first, end = client.space.prefix(prefix)
     request = rpc.RangeRequest(key=first, range_end=end)
-    for answer in read_pages(client, request, timeout=timeout):
-        revision = revision or answer.header.revision
-        found += client.space.kvs(answer.kvs)
+    for response in read_pages(client, request, timeout=timeout):
+        revision = revision or response.header.revision
+        found += client.space.kvs(response.kvs)
     return revision, found

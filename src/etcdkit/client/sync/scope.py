@@ -43,9 +43,9 @@ class Scope:
     def rpc(self) -> RpcClient:
         return self._client.rpc
 
-    def call[Answer: Message](
-        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
-    ) -> Answer:
+    def call[Response: Message](
+        self, target: Method[Response], request: Message, endpoint: str = "", *, timeout: CallTimeout = USE_DEFAULT
+    ) -> Response:
         endpoints = (endpoint,) if endpoint else ()
         return self._send(lambda: self._client.call(target, request, *endpoints, timeout=timeout))
 

@@ -123,9 +123,7 @@ class Txn:
             _build(otherwise, space, revision),
         )
         target = method.KV_TXN_READ if is_read_only(request) else method.KV_TXN
-        answer = client.call(target, request, timeout=timeout)
-        operations = then if answer.succeeded else otherwise
-        results = [
-            operation.read(response, space) for operation, response in zip(operations, answer.responses, strict=True)
-        ]
-        return TxnResult(answer.succeeded, answer.header.revision, results)
+        response = client.call(target, request, timeout=timeout)
+        operations = then if response.succeeded else otherwise
+        results = [operation.read(part, space) for operation, part in zip(operations, response.responses, strict=True)]
+        return TxnResult(response.succeeded, response.header.revision, results)
