@@ -6,7 +6,6 @@ import subprocess
 import sys
 import tempfile
 import textwrap
-from collections import ChainMap
 from pathlib import Path
 from typing import Final
 
@@ -39,7 +38,7 @@ def docstring_code(half: str) -> str:
     functions = ["from etcdkit import (" + ", ".join(etcdkit.__all__) + ")\n"]
     for name in (each.removeprefix("Async") for each in etcdkit.__all__ if each.startswith("Async")):
         owner = getattr(etcdkit, half + name)
-        for method, member in ChainMap(*map(vars, owner.__mro__ if name == "Client" else [owner])).items():
+        for method, member in inspect.getmembers_static(owner) if name == "Client" else vars(owner).items():
             text = member if method == "__doc__" else member.__doc__ if inspect.isfunction(member) else ""
             if code := "".join(BLOCK.findall(inspect.cleandoc(text or ""))):
                 head = f"async def {name}_{method}(client: {half}Client, {KNOWN_NAMES.format(half)}) -> None:\n"

@@ -9,6 +9,7 @@ from typing import Any, Final, Protocol, get_args
 
 from etcdkit.base.display.reprs import describe
 from etcdkit.client.rpc import request as build
+from etcdkit.client.rpc.request import Operation as RpcOperation
 from etcdkit.client.space import Space, Text, to_bytes, to_number
 from etcdkit.client.values import Order
 from etcdkit.pb import rpc_pb2 as rpc
@@ -154,7 +155,7 @@ def missing(key: Text) -> Condition:
 class Operation(Protocol):
     """One operation of a transaction."""
 
-    def build(self, space: Space) -> build.Operation: ...
+    def build(self, space: Space) -> RpcOperation: ...
 
     def read(self, answer: rpc.ResponseOp, space: Space) -> Any:
         """Return the operation's result."""
@@ -218,10 +219,10 @@ class Delete:
 class Built:
     """A request of a recipe, whose keys have their namespace. It has no result."""
 
-    def __init__(self, request: build.Operation) -> None:
+    def __init__(self, request: RpcOperation) -> None:
         self._request = request
 
-    def build(self, space: Space) -> build.Operation:
+    def build(self, space: Space) -> RpcOperation:
         return self._request
 
     def read(self, answer: rpc.ResponseOp, space: Space) -> None:

@@ -9,7 +9,7 @@ import pytest
 from etcdkit import AsyncClient, Client
 from etcdkit.cli.common import flags
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
-from etcdkit.client import contexts, discovery
+from etcdkit.client import contexts
 from etcdkit.client.contexts import ContextFile, read_context
 
 PROD = '[prod]\nendpoints = ["a:1", "b:2"]\n'
@@ -228,7 +228,7 @@ def test_a_context_from_the_variable_is_refused_beside_other_endpoints(write, mo
 @pytest.mark.parametrize("servers", [{"endpoints": "b:2,c:3"}, {"discovery_srv": "x.test"}])
 def test_a_context_from_the_environment_gives_its_password_only_to_its_servers(write, monkeypatch, servers):
     write(f'{PROD}user = "app:{SECRET}"')
-    monkeypatch.setattr(discovery, "find_urls", lambda *_, **__: ["c:3"])
+    monkeypatch.setattr("etcdkit.client.options.find_urls", lambda *_, **__: ["c:3"])
     assert Client(**servers, context="prod").options.password == SECRET.encode()  # the caller has named both
 
     monkeypatch.setenv("ETCDCTL_CONTEXT", "prod")
@@ -257,7 +257,7 @@ def test_arguments_override_the_context(write):
 
 def test_endpoints_override_the_servers_of_a_domain_but_not_their_name(write, monkeypatch):
     write('[prod]\ndiscovery-srv = "x.test"\ninsecure-discovery = false')
-    monkeypatch.setattr(discovery, "find_urls", lambda domain, *_, **__: [f"https://{domain}:1"])
+    monkeypatch.setattr("etcdkit.client.options.find_urls", lambda domain, *_, **__: [f"https://{domain}:1"])
 
     assert Client(context="prod").options.endpoints == ("https://x.test:1",)
     found = Client("c:3", context="prod").options

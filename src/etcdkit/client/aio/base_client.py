@@ -17,7 +17,7 @@ from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.client.rpc.method import USE_DEFAULT, Method
 from etcdkit.client.writes import is_write
-from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 
 
 class AsyncBaseClient:
@@ -67,7 +67,7 @@ class AsyncBaseClient:
             await self._login.close()
             await self._lifecycle.wait_settled()
 
-    def open_watch(self, request: rpc.WatchCreateRequest) -> AsyncWatcher:
+    def open_watch(self, request: WatchCreateRequest) -> AsyncWatcher:
         """Return a watch like those of `client.rpc`, which ends when this client is closed.
 
         ```python

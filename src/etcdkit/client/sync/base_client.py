@@ -18,7 +18,7 @@ from etcdkit.client.sync.lifecycle import Lifecycle
 from etcdkit.client.sync.login import SharedLogin
 from etcdkit.client.sync.runtime import Connections, current_caller
 from etcdkit.client.writes import is_write
-from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 
 
 class BaseClient:
@@ -65,7 +65,7 @@ class BaseClient:
             self._login.close()
             self._lifecycle.wait_settled()
 
-    def open_watch(self, request: rpc.WatchCreateRequest) -> Watcher:
+    def open_watch(self, request: WatchCreateRequest) -> Watcher:
         """Return a watch like those of `client.rpc`, which ends when this client is closed.
 
         ```python
