@@ -100,7 +100,7 @@ STOP_SECONDS_MAX: Final = 10.0
 FRAGMENT_OVERHEAD_BYTES: Final = 512 * 1024
 
 # What must be done after the replay, and before the member is published.
-Preparation = Callable[[], Awaitable[None]]
+type Preparation = Callable[[], Awaitable[None]]
 
 
 class Server:

@@ -231,7 +231,8 @@ async def open_member(directory, *, is_enabled, **settings):
         member = Member(world, address, await stack.enter_async_context(running_proxy(directory, address)))
         # Reads that would be over at once wait for the change.
         stack.enter_context(patch.object(range_stream, "wait_for_turn", member.hold))
-        stack.enter_context(patch.dict(STREAMS, {n: partial(member.hold_after_first, s) for n, s in STREAMS.items()}))
+        held = {name: partial(member.hold_after_first, stream) for name, stream in STREAMS.items()}
+        stack.enter_context(patch("etcdkit.api.dashboard.app.STREAMS", held))
         await member.prepare()
         if is_enabled:
             await member.log_in()

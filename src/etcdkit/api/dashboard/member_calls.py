@@ -31,8 +31,8 @@ from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.tls.errors import TlsRefused
 
-MakeContext = Callable[[], ssl.SSLContext]
-Metadata = list[tuple[bytes, bytes]]
+type MakeContext = Callable[[], ssl.SSLContext]
+type Metadata = list[tuple[bytes, bytes]]
 
 # How long a call waits if the user is above the limits for one client.
 LIMITED_SECONDS_MAX: Final = 10.0

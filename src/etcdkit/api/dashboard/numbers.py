@@ -9,7 +9,7 @@ from typing import Any, Final
 from etcdkit.pb import rpc_pb2 as rpc
 
 # Ours <- etcd's; 3.4 has some of them only under a name for debugging.
-COUNTERS: Final = {
+COUNTERS: Final = frozendict({
     "etcd_mvcc_put_total": "puts",
     "etcd_debugging_mvcc_put_total": "puts",
     "etcd_mvcc_delete_total": "deletes",
@@ -17,11 +17,11 @@ COUNTERS: Final = {
     "etcd_mvcc_range_total": "reads",
     "etcd_debugging_mvcc_range_total": "reads",
     "etcd_server_quota_backend_bytes": "quota",
-}
-HISTOGRAMS: Final = {
+})  # fmt: skip
+HISTOGRAMS: Final = frozendict({
     "etcd_disk_wal_fsync_duration_seconds_bucket": "fsync",
     "etcd_disk_backend_commit_duration_seconds_bucket": "commit",
-}
+})  # fmt: skip
 _LINE: Final = re.compile(
     rf'^({"|".join([*COUNTERS, *HISTOGRAMS])})(?:\{{le="([^"]+)"\}})? (\S+)$',
     re.MULTILINE,

@@ -3,7 +3,7 @@
 `docs/reference/formats.md` lists them for programs. `CHANGES` are refused where the page is read-only.
 """
 
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any, Final
 
 from etcdkit.api.dashboard import (
@@ -23,10 +23,10 @@ from etcdkit.api.dashboard import (
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields
 
-Answering = Callable[[ClusterCalls, Fields], Awaitable[dict[str, Any]]]
-Streaming = Callable[[ClusterCalls, Fields], AsyncGenerator[bytes]]
+type Answering = Callable[[ClusterCalls, Fields], Awaitable[dict[str, Any]]]
+type Streaming = Callable[[ClusterCalls, Fields], AsyncGenerator[bytes]]
 
-READS: Final[Mapping[str, Answering]] = {
+READS: Final[frozendict[str, Answering]] = frozendict({
     "login": access.log_in,
     "overview": members.overview,
     "pulse": members.feel_pulse,
@@ -45,8 +45,8 @@ READS: Final[Mapping[str, Answering]] = {
     "may": access.explain_access,
     "rights": access.list_rights,
     "top": top.list_top,
-}
-CHANGES: Final[Mapping[str, Answering]] = {
+})  # fmt: skip
+CHANGES: Final[frozendict[str, Answering]] = frozendict({
     "save": keys.save_key,
     "delete": keys.delete_keys,
     "read-export": imports.read_export_part,  # changes nothing, but is only of use for an import
@@ -73,10 +73,10 @@ CHANGES: Final[Mapping[str, Answering]] = {
     "delete-role": accounts.delete_role,
     "grant-permission": accounts.grant_permission,
     "revoke-permission": accounts.revoke_permission,
-}
-STREAMS: Final[Mapping[str, Streaming]] = {
+})  # fmt: skip
+STREAMS: Final[frozendict[str, Streaming]] = frozendict({
     "watch": streams.watch_keys,
     "export": streams.export_keys,
     "snapshot": streams.download_snapshot,
     "usage": usage.measure_usage,
-}
+})  # fmt: skip

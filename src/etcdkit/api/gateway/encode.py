@@ -22,7 +22,7 @@ _STEP_ITEMS: Final = 64
 # A chunk ends after the item with which it reaches this length.
 CHUNK_CHARACTERS: Final = 256 * 1024
 
-_Value = int | Content
+type _Value = int | Content
 
 
 class _Text:

@@ -20,8 +20,8 @@ BEARER_PROTOCOL: Final = "Bearer"
 TOKEN_COOKIE: Final = "token"
 # A connection gets a copy of at most so much of a long line at a time.
 PART_BYTES: Final = GATHERED_BYTES_MAX
-Header = tuple[bytes, bytes]
-Wait = Callable[[], Awaitable[None]]
+type Header = tuple[bytes, bytes]
+type Wait = Callable[[], Awaitable[None]]
 
 
 class Gone(Exception):

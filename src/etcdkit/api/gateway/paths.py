@@ -37,4 +37,6 @@ def _rpc_of(spec: RpcSpec) -> Rpc:
     )
 
 
-RPCS: Final = {PREFIX + path: _rpc_of(spec) for spec in RPC_BY_PATH.values() for path in spec.gateway.split()}
+RPCS: Final = frozendict(
+    {PREFIX + path: _rpc_of(spec) for spec in RPC_BY_PATH.values() for path in spec.gateway.split()}
+)

@@ -27,7 +27,7 @@ from etcdkit.server.metrics.text_format import CONTENT_TYPE
 # Every method reaches the endpoint, because the endpoint refuses with Go's text.
 ANY_METHOD = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT"]
 
-Endpoint = Callable[[Request], Awaitable[Response]]
+type Endpoint = Callable[[Request], Awaitable[Response]]
 
 
 def build_ops_app(

@@ -55,7 +55,7 @@ INTERNAL_ERROR_BODY: Final = '{"message":"Internal Server Error"}'
 INT64_MAX: Final = (1 << 63) - 1
 UINT64_MAX: Final = (1 << 64) - 1
 
-MemberRecords = Sequence[dict[str, object]]
+type MemberRecords = Sequence[dict[str, object]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -25,7 +25,7 @@ DEPTH_MAX: Final = 100
 STACKS_MAX: Final = 20_000
 OVERFLOW: Final = (StackFrame("(too many stacks)", "", 0),)
 
-Stack = tuple[StackFrame, ...]
+type Stack = tuple[StackFrame, ...]
 
 
 class Sampler:

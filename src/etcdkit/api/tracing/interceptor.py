@@ -26,7 +26,7 @@ from etcdkit.pb.rpc_table import UNARY
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2.server import Stream
 
-Handler = Callable[[Call], Any]
+type Handler = Callable[[Call], Any]
 
 # How a `traceparent` ends if the caller has not sampled it. kube-apiserver sends one with every request.
 _NOT_SAMPLED: Final = (b"-00", b"-02")

@@ -10,7 +10,7 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.pb import rpc_pb2 as rpc
 
-Attributes = dict[str, str | int | bool]
+type Attributes = dict[str, str | int | bool]
 
 # A key may have megabytes. This bounds the queue of spans, and keeps a batch below a collector's limit of 4 MiB.
 KEY_BYTES_MAX: Final = 512

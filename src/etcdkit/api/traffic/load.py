@@ -31,8 +31,8 @@ LARGE_BYTES: Final = 32 * 1024
 CLIENTS: Final = 0
 
 # (address, user) of a client; (key space, prefix) of a prefix, where the key space of v3 is "".
-RowKey = tuple[str, bytes]
-Table = dict[RowKey, LoadRow]
+type RowKey = tuple[str, bytes]
+type Table = dict[RowKey, LoadRow]
 
 
 class RequestSampler:

@@ -32,7 +32,7 @@ from etcdkit.base.loop.tasks import wait_for_turn
 from etcdkit.transport.flow.waiting import wait_granted
 from etcdkit.transport.http1.plain import HttpRequest
 
-Answer = Callable[[HttpRequest], Awaitable[Outcome]]
+type Answer = Callable[[HttpRequest], Awaitable[Outcome]]
 
 
 def v2_routes(

@@ -15,7 +15,7 @@ from etcdkit.state.v2store.codec import encode_string
 ROOT: Final = "root"  # the user and the role
 GUEST: Final = "guest"  # the role of requests without a user
 
-Texts = list[str] | None
+type Texts = list[str] | None
 
 
 @dataclass(slots=True)

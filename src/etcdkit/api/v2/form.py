@@ -26,7 +26,7 @@ _PERCENT: Final = 0x25
 _PLUS: Final = 0x2B
 _SEMICOLON: Final = 0x3B
 
-Form = dict[str, str]
+type Form = dict[str, str]
 
 
 class FormError(Exception):

@@ -120,7 +120,7 @@ class LargeList:
         self.begin = begin
 
 
-Outcome = HttpResponse | Proposed | Waiting | LargeList
+type Outcome = HttpResponse | Proposed | Waiting | LargeList
 
 
 class KeysHandler:

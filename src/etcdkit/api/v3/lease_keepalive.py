@@ -33,7 +33,7 @@ MALFORMED_TEXT: Final = "grpc: failed to unmarshal the received message unexpect
 # Renewals of one call that may wait for the leader; more requests are not read.
 WAITING_MAX: Final = 64
 
-RenewalAnswer = Callable[[int | EtcdError], None]
+type RenewalAnswer = Callable[[int | EtcdError], None]
 
 
 class Renewer(Protocol):

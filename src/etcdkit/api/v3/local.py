@@ -37,7 +37,7 @@ HIGH_MARK_BYTES: Final = 64 * 1024
 # HTTP/2's error code for a call that the client has cancelled.
 CANCELLED: Final = 8
 
-Methods = Mapping[bytes, UnaryMethod | StreamMethod]
+type Methods = Mapping[bytes, UnaryMethod | StreamMethod]
 
 
 class Origin(Protocol):

@@ -31,7 +31,7 @@ CLUSTER_VERSION_MIN: Final = (3, 0, 0)
 ASK_SECONDS_MAX: Final = 10.0
 _VERSION: Final = re.compile(r"(\d{1,9})\.(\d{1,9})\.(\d{1,9})(?:[-+].*)?", re.ASCII)
 
-Version = tuple[int, int, int]
+type Version = tuple[int, int, int]
 
 
 class Ask(Protocol):

@@ -18,8 +18,8 @@ from etcdkit.transport.gil import yield_to_threads
 # A sync on a fast disk ends before the first yield. Longer jobs cost the loop about 3% of its time.
 YIELD_INTERVAL_SECONDS: Final = 0.002
 
-Job = Callable[[], None]
-Done = Callable[[BaseException | None], None]
+type Job = Callable[[], None]
+type Done = Callable[[BaseException | None], None]
 
 
 class DiskJobs(Protocol):

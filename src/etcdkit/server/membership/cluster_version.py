@@ -27,7 +27,7 @@ from etcdkit.state.members.versions import CLUSTER_VERSION_MIN, MinorVersion, is
 MONITOR_SECONDS: Final = 4.0
 
 # Gets the `etcdserver` version of other members from /version; None for a member that does not answer.
-AskVersions = Callable[[Sequence[Member]], Awaitable[Mapping[int, str | None]]]
+type AskVersions = Callable[[Sequence[Member]], Awaitable[Mapping[int, str | None]]]
 
 
 class Publisher(Protocol):

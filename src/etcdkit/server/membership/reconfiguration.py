@@ -58,9 +58,9 @@ APPLY_POLL_SECONDS: Final = 0.005
 # Enough for operators; further requests get the error "too many requests".
 WAITING_CHANGES_MAX: Final = 1000
 
-Members = tuple[Member, ...]
+type Members = tuple[Member, ...]
 # Asks the leader, over the peer port, to promote the learner with this id. Raise EtcdError.
-ForwardPromotion = Callable[[int, bytes | None], Awaitable[Members]]
+type ForwardPromotion = Callable[[int, bytes | None], Awaitable[Members]]
 
 
 class PeersForbidden(EtcdError):

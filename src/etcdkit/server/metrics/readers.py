@@ -27,16 +27,18 @@ from etcdkit.state.v2store.user_content import has_authentication, has_keys
 from etcdkit.transport.peer.counters import Observation, PeerCounters
 
 # etcd's names for writes to the v2 store -> those of our statistics.
-V2_WRITES: Final = {
+V2_WRITES: Final = frozendict({
     "set": "sets",
     "create": "create",
     "update": "update",
     "delete": "delete",
     "compareAndSwap": "compare_and_swap",
     "compareAndDelete": "compare_and_delete",
-}
+})  # fmt: skip
 _FORM_NAMES: Final = {SERVER_STREAM: "server_stream", BIDI_STREAM: "bidi_stream"}
-STREAM_TYPES: Final = {path: _FORM_NAMES[spec.form] for path, spec in RPC_BY_PATH.items() if spec.form in _FORM_NAMES}
+STREAM_TYPES: Final = frozendict(
+    {path: _FORM_NAMES[spec.form] for path, spec in RPC_BY_PATH.items() if spec.form in _FORM_NAMES}
+)
 
 
 def refresh(server: Server) -> None:

@@ -32,9 +32,9 @@ PEER_SNAPSHOT_BUCKETS: Final = exponential_buckets(0.1, 2, 10)
 # Prometheus' default buckets, as in go-grpc-prometheus.
 GRPC_HANDLING_BUCKETS: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 
-Labels = tuple[str, ...]
-Counts = dict[Labels, float]
-Histograms = dict[Labels, Histogram]
+type Labels = tuple[str, ...]
+type Counts = dict[Labels, float]
+type Histograms = dict[Labels, Histogram]
 
 
 class GrpcMethodCounts(Protocol):

@@ -22,10 +22,10 @@ from prometheus_client.core import CollectorRegistry, Metric
 from etcdkit.server.metrics.histogram import Histogram
 from etcdkit.server.metrics.source import Labels
 
-Kind = Literal["counter", "gauge", "histogram"]
-Child = float | Histogram
+type Kind = Literal["counter", "gauge", "histogram"]
+type Child = float | Histogram
 # A family with labels has children: a mapping is shown sorted, a sequence in its own order. None is not shown.
-MetricValue = Child | Mapping[Labels, Child] | Sequence[tuple[Labels, Child]] | None
+type MetricValue = Child | Mapping[Labels, Child] | Sequence[tuple[Labels, Child]] | None
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 

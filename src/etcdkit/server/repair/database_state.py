@@ -35,8 +35,8 @@ from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_revision, is_tombstone
 
-Take = Callable[[Bucket, bytes, bytes], None]
-Walk = Callable[[PageFile, Roots, Take], Salvage]
+type Take = Callable[[Bucket, bytes, bytes], None]
+type Walk = Callable[[PageFile, Roots, Take], Salvage]
 # Items between two commits of a copy.
 COMMIT_ITEMS = 20_000
 _ZERO_SECTOR = bytes(511)  # its last byte may be the padding after a record

@@ -23,7 +23,7 @@ from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_tombstone
 
-AccessItems = dict[tuple[Bucket, bytes], bytes]
+type AccessItems = dict[tuple[Bucket, bytes], bytes]
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,7 +24,7 @@ from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.redacted_text import describe_entry
 
-OPERATIONS: Final = {
+OPERATIONS: Final = frozendict({
     kinds.RANGE: "Range",
     kinds.PUT: "Put",
     kinds.DELETE_RANGE: "DeleteRange",
@@ -54,7 +54,7 @@ OPERATIONS: Final = {
     kinds.CLUSTER_VERSION_SET: "ClusterVersionSet",
     kinds.CLUSTER_MEMBER_ATTR_SET: "ClusterMemberAttrSet",
     kinds.DOWNGRADE_INFO_SET: "DowngradeInfoSet",
-}
+})  # fmt: skip
 
 
 class Applied(Protocol):

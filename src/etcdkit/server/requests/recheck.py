@@ -14,7 +14,7 @@ from etcdkit.base.loop.isolation import report_failure
 from etcdkit.base.loop.tracebacks import without_frames
 
 # Raises EtcdError unless the request's client still has its permission.
-Recheck = Callable[[], None]
+type Recheck = Callable[[], None]
 
 
 def always_permitted() -> None:

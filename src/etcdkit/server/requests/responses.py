@@ -22,7 +22,7 @@ from etcdkit.transport.flow.budget import Accounts, Budget
 NO_CALL: Final = 0
 
 # Whether the client for which the member makes a call still waits.
-IsWanted = Callable[[], bool]
+type IsWanted = Callable[[], bool]
 
 
 def always_wanted() -> bool:

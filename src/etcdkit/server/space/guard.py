@@ -43,7 +43,7 @@ GROWTH_SECONDS: Final = 1.0
 # Below this share of the quota, the alarm is withdrawn.
 CALM_SHARE: Final = 0.9
 # Writes wait for one step at most this long: longer than watchers and snapshots hold up a compaction.
-PATIENCE_SECONDS: Final = 90.0
+STEP_TIMEOUT_SECONDS: Final = 90.0
 # Between attempts that have failed, and between those that found nothing to free.
 RETRY_SECONDS: Final = 1.0
 FUTILE_RETRY_SECONDS: Final = 5.0
@@ -134,7 +134,7 @@ class SpaceGuard:
             return
         self._measure_growth(now, size)
         if self.is_short:
-            if now - self.reclaimer.progressed_at > PATIENCE_SECONDS:
+            if now - self.reclaimer.progressed_at > STEP_TIMEOUT_SECONDS:
                 self._check_volume()
         elif size < self._get_short_bytes():
             if size < (min(CALM_SHARE, self.percent / 100) - FREED_SHARE_MIN) * limit:
@@ -185,7 +185,7 @@ class SpaceGuard:
             self._maybe_begin()
         if self.is_short:
             self.reclaimer.wanted_bytes = max(self.reclaimer.wanted_bytes, cost_bytes)
-        return self.is_short and self._clock() - self.reclaimer.progressed_at <= PATIENCE_SECONDS
+        return self.is_short and self._clock() - self.reclaimer.progressed_at <= STEP_TIMEOUT_SECONDS
 
     def _is_learner(self) -> bool:
         myself = self._state.membership.find_member(self._member_id)

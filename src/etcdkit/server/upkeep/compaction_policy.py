@@ -104,7 +104,7 @@ class RevisionCompactor:
         self._is_paused = False
 
 
-Compactor = PeriodicCompactor | RevisionCompactor
+type Compactor = PeriodicCompactor | RevisionCompactor
 
 
 def make_compactor(*, period_seconds: float, revisions: int, now: float) -> Compactor | None:

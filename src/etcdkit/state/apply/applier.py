@@ -30,7 +30,7 @@ from etcdkit.base.loop.tracebacks import without_frames
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, Entry, Snapshot
 from etcdkit.state.alarm import CORRUPT, NOSPACE, AlarmStore
-from etcdkit.state.apply.membership import TakeIntoUse, apply_change_entry
+from etcdkit.state.apply.membership import ApplyToRaft, apply_change_entry
 from etcdkit.state.apply.membership import apply_request as apply_membership_request
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.apply.v2_requests import apply_request as apply_v2_request
@@ -51,7 +51,7 @@ from etcdkit.state.v2store.user_content import AUTH_NAMESPACE
 from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema import buckets, meta
 
-Result = Answer | EtcdError
+type Result = Answer | EtcdError
 
 _KV_KINDS = (
     kinds.PUT,
@@ -262,13 +262,13 @@ class Applier:
         self._lessor.on_write_ended()
         return unfinished.request_id, result
 
-    def apply_conf_change(self, entry: Entry, take_into_use: TakeIntoUse) -> MembershipChange:
-        """Apply a configuration change to raft (`take_into_use`), then to the membership; or refuse it for both."""
+    def apply_conf_change(self, entry: Entry, apply_to_raft: ApplyToRaft) -> MembershipChange:
+        """Apply a configuration change to raft, then to the membership; or refuse it for both."""
         if entry.type != ENTRY_CONF_CHANGE:
             raise InvariantError(f"entry {entry.index} of type {entry.type} is no configuration change that etcd makes")
         self._term = entry.term
         is_new = entry.index > self._consistent_index
-        result = apply_change_entry(self._membership, entry, take_into_use, mirror=is_new)
+        result = apply_change_entry(self._membership, entry, apply_to_raft, mirror=is_new)
         if is_new:
             if result.error is None:
                 self._backend.put(buckets.META, meta.CONF_STATE, meta.encode_conf_state(result.conf_state))

@@ -22,22 +22,22 @@ from etcdkit.state.members.membership import AdditionVerdict, ClusterMembership
 from etcdkit.state.request import proposal as kinds
 
 # Applies a change to raft, and returns the resulting configuration.
-TakeIntoUse = Callable[[raft_pb2.ConfChange], ConfState]
+type ApplyToRaft = Callable[[raft_pb2.ConfChange], ConfState]
 
 
 def apply_change_entry(
-    membership: ClusterMembership, entry: Entry, take_into_use: TakeIntoUse, *, mirror: bool
+    membership: ClusterMembership, entry: Entry, apply_to_raft: ApplyToRaft, *, mirror: bool
 ) -> MembershipChange:
     """Apply the change of a log entry. A replayed one has the result that it had, as far as that is known."""
     change = raft_pb2.ConfChange.FromString(entry.data)
     verdict = membership.past_learners.get((entry.term, entry.index))
-    return apply_change(membership, change, take_into_use, mirror=mirror, verdict=verdict)
+    return apply_change(membership, change, apply_to_raft, mirror=mirror, verdict=verdict)
 
 
 def apply_change(
     membership: ClusterMembership,
     change: raft_pb2.ConfChange,
-    take_into_use: TakeIntoUse,
+    apply_to_raft: ApplyToRaft,
     *,
     mirror: bool,
     verdict: AdditionVerdict | None = None,
@@ -52,9 +52,9 @@ def apply_change(
     except EtcdError as refusal:
         error = refusal
         change.node_id = 0
-        conf_state = take_into_use(change)
+        conf_state = apply_to_raft(change)
     else:
-        conf_state = take_into_use(change)
+        conf_state = apply_to_raft(change)
         kind, member = _change_membership(membership, change, mirror=mirror)
     return MembershipChange(
         request_id=change.id,

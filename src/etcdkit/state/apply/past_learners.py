@@ -27,7 +27,7 @@ from etcdkit.state.members.roster import MemberRole, Roster
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import read_request
 
-EntriesAfter = Callable[[int], Iterable[Entry]]
+type EntriesAfter = Callable[[int], Iterable[Entry]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

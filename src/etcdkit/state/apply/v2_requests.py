@@ -17,7 +17,7 @@ from etcdkit.state.v2store.requests import apply_request as apply_keys_request
 # The methods that members propose for v2 clients. 3.5 also proposes QGET for its own health check.
 METHODS: Final = ("QGET", "PUT", "POST", "DELETE", "SYNC")
 
-Outcome = V2Event | V2Error | None
+type Outcome = V2Event | V2Error | None
 
 
 class V2Answer(Answer):

@@ -20,8 +20,8 @@ from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.base.loop.isolation import isolated, report_failure
 
 # Raises EtcdError unless the stream still has its permission.
-Check = Callable[[], None]
-End = Callable[[EtcdError], None]
+type Check = Callable[[], None]
+type End = Callable[[EtcdError], None]
 
 
 class AccessWithdrawn(EtcdError):

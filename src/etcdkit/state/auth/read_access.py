@@ -12,7 +12,7 @@ from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.request.auth_info import AuthInfo
 
 # Returns key and range end of all that a stream reads now, as in a RangeRequest.
-ListRanges = Callable[[], Iterable[tuple[bytes, bytes]]]
+type ListRanges = Callable[[], Iterable[tuple[bytes, bytes]]]
 
 
 class ReadAccess:

@@ -24,7 +24,7 @@ JWT_TTL_SECONDS_DEFAULT: Final = 300.0
 FAMILIES: Final = ("HS", "RS", "PS", "ES")
 METHODS: Final = frozenset({"EdDSA", *(f"{family}{bits}" for family in FAMILIES for bits in (256, 384, 512))})
 # Methods that Go's library knows but etcd has no keys for, with the name of Go's type.
-UNSUPPORTED_METHODS: Final = {"none": "*jwt.signingMethodNone"}
+UNSUPPORTED_METHODS: Final = frozendict({"none": "*jwt.signingMethodNone"})
 KNOWN_OPTIONS: Final = frozenset({"sign-method", "pub-key", "priv-key", "ttl"})
 INVALID_OPTIONS: Final = "auth: invalid auth options"
 NO_PEM: Final = "Invalid Key: Key must be a PEM encoded PKCS1 or PKCS8 key"

@@ -65,7 +65,7 @@ class AdditionVerdict(Enum):
 
 
 # By the term and the index of the entry: a new leader may put another entry at the same index.
-PastLearners = dict[tuple[int, int], AdditionVerdict]
+type PastLearners = dict[tuple[int, int], AdditionVerdict]
 
 
 class ClusterMembership:

@@ -12,7 +12,7 @@ from typing import Final
 # Work that yields between its slices.
 type Steps[Result] = Generator[None, None, Result]
 # A serialized response without its header: whole, or in pieces.
-Content = bytes | list[bytes]
+type Content = bytes | list[bytes]
 
 # A larger message is not sent: gRPC's limit in etcd, math.MaxInt32.
 ANSWER_BYTES_MAX: Final = (1 << 31) - 1

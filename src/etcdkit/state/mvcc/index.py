@@ -56,7 +56,7 @@ _ONLY_BYTES: Final = frozenset((bytes,))
 # A dict that grows moves all of its entries at once, 40 ms for 700,000 keys. So there are many, which grow one by one.
 SHARDS: Final = 64  # a power of two
 
-Shard = dict[bytes, History]
+type Shard = dict[bytes, History]
 
 
 def make_shards[Value]() -> list[dict[bytes, Value]]:

@@ -22,7 +22,7 @@ from typing import Final
 
 from etcdkit.base.invariant import InvariantError
 
-History = bytes | bytearray
+type History = bytes | bytearray
 
 HEAD_BYTES: Final = 16
 RECORD_BYTES: Final = 17

@@ -18,7 +18,7 @@ from etcdkit.storage.schema.buckets import KEY, NAMES
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION, SCHEDULED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
 
-Records = Callable[[], Iterator[list[tuple[bytes, bytes]]]]
+type Records = Callable[[], Iterator[list[tuple[bytes, bytes]]]]
 # A store that has never been compacted.
 NEVER: Final = -1
 _AFTER_ALL: Final = b"\xff"

@@ -26,7 +26,7 @@ from etcdkit.state.mvcc.read_view import ReadView
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.tags import RANGE_KVS
 
-ChunkSteps = Generator[bytes | None, None, Answer]
+type ChunkSteps = Generator[bytes | None, None, Answer]
 
 # etcd aims at --max-request-bytes. Smaller chunks need less memory for a stalled client, and are as fast: from 64 KiB
 # on, the work per message is small compared to that per KeyValue.

@@ -24,9 +24,9 @@ from etcdkit.storage.schema.buckets import KEY, META, Bucket
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION, SCHEDULED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import TOMBSTONE_BYTES, decode_revision, is_revision
 
-Get = Callable[[Bucket, bytes], bytes | None]
-Records = Iterable[list[tuple[bytes, bytes]]]
-LeaseOf = list[dict[bytes, int]]  # the lease of each key that has one, in shards
+type Get = Callable[[Bucket, bytes], bytes | None]
+type Records = Iterable[list[tuple[bytes, bytes]]]
+type LeaseOf = list[dict[bytes, int]]  # the lease of each key that has one, in shards
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)

@@ -20,7 +20,7 @@ REFRESH_TTL_REQUIRED: Final = 212
 RAFT_INTERNAL: Final = 300
 EVENT_INDEX_CLEARED: Final = 401
 
-MESSAGES: Final = {
+MESSAGES: Final = frozendict({
     100: "Key not found",
     101: "Compare failed",
     102: "Not a file",
@@ -53,7 +53,7 @@ MESSAGES: Final = {
     403: "Invalid active size",
     404: "Standby remove delay",
     500: "Client Internal Error",
-}
+})  # fmt: skip
 
 
 class V2Error(Exception):

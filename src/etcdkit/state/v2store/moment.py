@@ -35,7 +35,7 @@ SORTED_PER_STEP: Final = 2_000
 
 _PAUSE: Final = ""  # a piece that ends a step
 
-Children = list[tuple[str, Node]]
+type Children = list[tuple[str, Node]]
 _END: Final[tuple[str, Node | None]] = ("", None)
 
 

@@ -35,4 +35,4 @@ def _json_name(field_name: str) -> str:
 
 
 # Attribute -> name in JSON, in etcd's order.
-STATS_JSON_NAMES: Final = {field.name: _json_name(field.name) for field in fields(StoreStats)}
+STATS_JSON_NAMES: Final = frozendict({field.name: _json_name(field.name) for field in fields(StoreStats)})

@@ -52,7 +52,7 @@ class Fanout:
         return [head + field + tail for field in self.id_fields]
 
 
-Item = bytes | Fanout
+type Item = bytes | Fanout
 
 
 def encode_header(cluster_id: int, member_id: int, revision: int, raft_term: int) -> bytes:

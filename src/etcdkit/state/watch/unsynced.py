@@ -66,7 +66,7 @@ PART_BYTES_MIN: Final = 4096
 MOMENT_TICKS: Final = 10
 
 # Arguments: a stream's id; the bytes that its outbox would have; whether it was up to date a moment ago.
-HasRoom = Callable[[int, int, bool], bool]
+type HasRoom = Callable[[int, int, bool], bool]
 
 
 def always_has_room(stream_id: int, size_bytes: int, is_recent: bool) -> bool:

@@ -26,14 +26,14 @@ from etcdkit.state.auth import AuthStore
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.transport.grpc.call import Call
 
-UNTRANSLATED: Final[dict[type[EtcdError], str]] = {
+UNTRANSLATED: Final[frozendict[type[EtcdError], str]] = frozendict({
     UserEmpty: "auth: user name is empty",
     UserNotFound: "auth: user not found",
     PermissionDenied: "auth: permission denied",
     InvalidAuthToken: "auth: invalid auth token",
-}
+})  # fmt: skip
 
-Handler = Callable[[Call], Any]
+type Handler = Callable[[Call], Any]
 
 
 class CommittedEntries(Protocol):

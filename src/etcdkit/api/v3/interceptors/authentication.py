@@ -24,7 +24,7 @@ TOKEN_HEADERS: Final = frozenset((b"token", b"authorization", b"x-etcd-token"))
 
 # Returns the common name in the verified client certificate of a call's connection, if common names are users; else
 # None.
-CommonName = Callable[[Call], bytes | None]
+type CommonName = Callable[[Call], bytes | None]
 
 
 def no_common_name(call: Call) -> bytes | None:

@@ -29,7 +29,7 @@ from etcdkit.server.replay import LogReplay
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
-Handler = Callable[[Call], Any]
+type Handler = Callable[[Call], Any]
 
 
 class Interceptors:

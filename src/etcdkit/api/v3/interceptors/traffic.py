@@ -33,11 +33,11 @@ from etcdkit.state.watch.response import Item
 from etcdkit.transport.flow.budget import Accounts
 from etcdkit.transport.grpc.call import Call, StreamHandler
 
-Handler = Callable[[Call], Any]
+type Handler = Callable[[Call], Any]
 
 # The requests of `etcdctl endpoint health` and `endpoint status`, Kubernetes' health check, and renewals.
 # None stands for any message.
-EXEMPT: Final[dict[str, tuple[bytes, ...] | None]] = {
+EXEMPT: Final[frozendict[str, tuple[bytes, ...] | None]] = frozendict({
     "KV/Range": tuple(
         rpc_pb2.RangeRequest(key=key, serializable=each).SerializeToString()
         for key in (b"health", b"/registry/health")
@@ -46,7 +46,7 @@ EXEMPT: Final[dict[str, tuple[bytes, ...] | None]] = {
     "Maintenance/Alarm": (b"",),
     "Maintenance/Status": (b"",),
     "Lease/LeaseKeepAlive": None,
-}
+})  # fmt: skip
 # These bytes of a watch response have as much of its first key as `top` needs.
 EVENT_START_BYTES: Final = 256
 # A larger response is not parsed for the audit log: that would hold up the member.
