@@ -340,7 +340,7 @@ async def test_a_busy_worker_goes_on_after_the_queue_was_deleted(client, other, 
 
 @pytest.mark.parametrize("jobs", [1, 3])
 def test_a_take_that_loses_each_race_ends_at_its_timeout(other, monkeypatch, jobs):
-    def lose_race(*arguments):
+    def lose_race(*arguments, **options):
         assert time.monotonic() < deadline
 
     queue, deadline = other.queue("q", ttl=TTL), time.monotonic() + PATIENCE_SECONDS
