@@ -7,7 +7,7 @@ from typing import NamedTuple
 from etcdkit.pb.raft_values import Entry, HardState
 
 # Index and term.
-Position = tuple[int, int]
+type Position = tuple[int, int]
 
 
 class _Write(NamedTuple):

@@ -43,7 +43,7 @@ TTL_SECONDS_MIN: Final = 2
 _POSITIONS: Final = {"": 0, VALUE: 1, CREATE_REVISION: 2, MOD_REVISION: 3, VERSION: 4}
 _RELATIONS: Final = {"=": operator.eq, "!=": operator.ne, "<": operator.lt, ">": operator.gt}
 
-Change = tuple[bytes, bytes | None]  # key and new value; None: deleted
+type Change = tuple[bytes, bytes | None]  # key and new value; None: deleted
 
 
 class Model:

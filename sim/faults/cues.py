@@ -103,7 +103,7 @@ class Rare(StrEnum):
     SNAPSHOT_UNDER_WATCH = "a snapshot replaces a store that is watched"
 
 
-Cue = MemberAction | Rare
+type Cue = MemberAction | Rare
 
 
 class Cues:

@@ -19,7 +19,7 @@ POLL_SECONDS: Final = 0.05
 ELECTION_DELAYS: Final = (0.0, 0.1)
 ELECTION_DELAYS_AFTER_SWAP: Final = (0.1, 0.35, 0.35)
 
-Pairs = list[tuple[int, int]]
+type Pairs = list[tuple[int, int]]
 
 
 class Partitions:

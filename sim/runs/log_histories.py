@@ -27,7 +27,7 @@ STEPS: Final = 14
 # No history reaches an index that is so far ahead.
 FAR_AHEAD: Final = 1000
 
-Record = Entry | HardState | WalSnapshot | bytes  # bytes are metadata
+type Record = Entry | HardState | WalSnapshot | bytes  # bytes are metadata
 _TYPES: Final = {Entry: ENTRY, HardState: STATE, WalSnapshot: SNAPSHOT, bytes: METADATA}
 
 

@@ -14,7 +14,7 @@ MANY_KEYS: Final = 2600
 LONG_KEY_BYTES: Final = (127, 128, 255, 256, 300)
 LARGE_VALUE_BYTES: Final = (20_000, 600_000, 1_100_000, 1_100_000)
 
-Write = Put | Delete | Txn
+type Write = Put | Delete | Txn
 
 
 class Shape(StrEnum):

@@ -47,18 +47,22 @@ _COMPARE_TARGETS: Final = {
     CREATE_REVISION: (rpc_pb2.Compare.CREATE, "create_revision"),
     LEASE: (rpc_pb2.Compare.LEASE, "lease"),
 }
-COMPARE_RESULTS: Final = {
-    "=": rpc_pb2.Compare.EQUAL,
-    "!=": rpc_pb2.Compare.NOT_EQUAL,
-    "<": rpc_pb2.Compare.LESS,
-    ">": rpc_pb2.Compare.GREATER,
-}
-SORT_TARGETS: Final = {
-    VERSION: rpc_pb2.RangeRequest.VERSION,
-    MOD_REVISION: rpc_pb2.RangeRequest.MOD,
-    VALUE: rpc_pb2.RangeRequest.VALUE,
-    CREATE_REVISION: rpc_pb2.RangeRequest.CREATE,
-}
+COMPARE_RESULTS: Final = frozendict(
+    {
+        "=": rpc_pb2.Compare.EQUAL,
+        "!=": rpc_pb2.Compare.NOT_EQUAL,
+        "<": rpc_pb2.Compare.LESS,
+        ">": rpc_pb2.Compare.GREATER,
+    }
+)
+SORT_TARGETS: Final = frozendict(
+    {
+        VERSION: rpc_pb2.RangeRequest.VERSION,
+        MOD_REVISION: rpc_pb2.RangeRequest.MOD,
+        VALUE: rpc_pb2.RangeRequest.VALUE,
+        CREATE_REVISION: rpc_pb2.RangeRequest.CREATE,
+    }
+)
 
 READ: Final = Permission.READ
 WRITE: Final = Permission.WRITE
@@ -198,10 +202,12 @@ class AuthChange:
 
 
 LeaseCall = Renew | LeaseQuery
-Request = Put | Delete | Range | Txn | Compact | V2Call | LeaseGrant | LeaseRevoke | LeaseCall | AlarmCall | AuthChange
-Login = tuple[bytes, int]  # user, and the auth revision at which it logged in; (b"", 0): no user
-Response = tuple[Any, ...]  # see `read_answer`
-Item = tuple[bytes, bytes, int, int, int]  # key, value, create revision, mod revision, version
+type Request = (
+    Put | Delete | Range | Txn | Compact | V2Call | LeaseGrant | LeaseRevoke | LeaseCall | AlarmCall | AuthChange
+)
+type Login = tuple[bytes, int]  # user, and the auth revision at which it logged in; (b"", 0): no user
+type Response = tuple[Any, ...]  # see `read_answer`
+type Item = tuple[bytes, bytes, int, int, int]  # key, value, create revision, mod revision, version
 
 
 def reads_keys(request: Request) -> bool:

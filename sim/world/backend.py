@@ -21,13 +21,13 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 
-Item = tuple[bytes, bytes]
-Tables = list[Any]  # a SortedDict of bytes to bytes for each bucket
+type Item = tuple[bytes, bytes]
+type Tables = list[Any]  # a SortedDict of bytes to bytes for each bucket
 
 # Each revision of a key counts as one page, and nothing else takes room.
 RECORD_BYTES: Final = 4096
 
-_ABSENT: Final[Any] = object()
+_ABSENT = sentinel("_ABSENT")
 
 
 class Database:

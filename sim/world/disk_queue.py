@@ -14,8 +14,8 @@ from sim.world.wal import InjectedError, VirtualWal
 # The nemesis may end a hang early, so it is checked this often.
 LOOK_AGAIN_SECONDS: Final = 0.05
 
-Job = Callable[[], None]
-Done = Callable[[BaseException | None], None]
+type Job = Callable[[], None]
+type Done = Callable[[BaseException | None], None]
 
 
 class DiskQueue:

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from etcdkit.transport.http1.fetch import HttpAnswer
 from sim.world.clock import ProcessLoop, Schedule
 
-Application = Callable[[Any, Any, Any], Awaitable[None]]
+type Application = Callable[[Any, Any, Any], Awaitable[None]]
 
 
 class HttpNetwork:

@@ -32,7 +32,7 @@ SNAPSHOT_SECONDS_MAX: Final = 0.5
 UNSURE_SNAPSHOT_SHARE: Final = 0.3
 
 
-OnDone = Callable[[bool], None]
+type OnDone = Callable[[bool], None]
 
 
 class RunningMember(Protocol):

@@ -31,7 +31,7 @@ SLOW_TICKS: Final = 30
 MOMENT_TICKS: Final = 10
 EARLY_SECONDS: Final = 0.05
 
-Sized = tuple[rpc_pb2.WatchResponse, int]  # with its bytes
+type Sized = tuple[rpc_pb2.WatchResponse, int]  # with its bytes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -42,8 +42,8 @@ from etcdkit.server.server import Server
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2.server import StreamMethod, UnaryMethod
 
-Methods = dict[bytes, UnaryMethod | StreamMethod]
-Handlers = dict[str, Callable[[Call], Any]]  # by the names of `pb.rpc_table`
+type Methods = dict[bytes, UnaryMethod | StreamMethod]
+type Handlers = dict[str, Callable[[Call], Any]]  # by the names of `pb.rpc_table`
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)

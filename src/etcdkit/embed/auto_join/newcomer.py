@@ -64,7 +64,7 @@ CALLED_SECONDS: Final = 5.0
 # While it listens for a call, it looks so many times whether one has come.
 LISTEN_LOOKS: Final = 20
 
-Survey = Mapping[str, PeerReply]  # by peer URL
+type Survey = Mapping[str, PeerReply]  # by peer URL
 
 
 class DiskChanged(Exception):

@@ -49,7 +49,7 @@ class NoReply:
     why: str
 
 
-PeerReply = NoData | HasData | NoReply
+type PeerReply = NoData | HasData | NoReply
 
 
 def hash_token(token: str) -> str:

@@ -27,7 +27,7 @@ from etcdkit.transport.tls import Credentials, TlsFilesError, TlsSettings
 PREFIX: Final = "/_etcd/registry"
 
 # Registrations by key, in their order.
-Registrations = dict[str, str]
+type Registrations = dict[str, str]
 
 
 async def discover_v3(

@@ -22,43 +22,43 @@ class Gate:
     help: str
 
 
-GATES: Final[Mapping[str, Gate]] = {
-    "InitialCorruptCheck": Gate(
+GATES: Final = frozendict(
+    InitialCorruptCheck=Gate(
         ALPHA, "initial_corrupt_check", "Compare this member's data with its peers' before serving."
     ),
-    "CompactHashCheck": Gate(ALPHA, "compact_hash_check_enabled", "Compare the members' hashes after compactions."),
-    "LeaseCheckpoint": Gate(ALPHA, "enable_lease_checkpoint", "Replicate the remaining time of leases."),
-    "LeaseCheckpointPersist": Gate(ALPHA, "enable_lease_checkpoint_persist", "Keep that time on disk."),
-    "SetMemberLocalAddr": Gate(
+    CompactHashCheck=Gate(ALPHA, "compact_hash_check_enabled", "Compare the members' hashes after compactions."),
+    LeaseCheckpoint=Gate(ALPHA, "enable_lease_checkpoint", "Replicate the remaining time of leases."),
+    LeaseCheckpointPersist=Gate(ALPHA, "enable_lease_checkpoint_persist", "Keep that time on disk."),
+    SetMemberLocalAddr=Gate(
         ALPHA,
         "set_member_local_addr",
         "Connect to peers from the first address in `--initial-advertise-peer-urls` that is an IP and not loopback.",
     ),
-    "PriorityRequest": Gate(
+    PriorityRequest=Gate(
         ALPHA,
         "priority_request",
         "Admit the revocation of a lease while up to 10,000 committed entries are not applied, instead of 5,000.",
     ),
-    "StopGRPCServiceOnDefrag": Gate(
+    StopGRPCServiceOnDefrag=Gate(
         ALPHA, "stop_grpc_service_on_defrag", "No effect: etcdkit keeps serving during defragmentation."
     ),
-    "TxnModeWriteWithSharedBuffer": Gate(
+    TxnModeWriteWithSharedBuffer=Gate(
         BETA, "txn_mode_write_with_shared_buffer", "No effect: transactions always read the one live buffer."
     ),
-    "FastLeaseKeepAlive": Gate(BETA, "fast_lease_keep_alive", "No effect: it only tunes how etcd waits in a renewal."),
-    "FastFailover": Gate(
+    FastLeaseKeepAlive=Gate(BETA, "fast_lease_keep_alive", "No effect: it only tunes how etcd waits in a renewal."),
+    FastFailover=Gate(
         BETA,
         "fast_failover",
         "Only in etcdkit. Retry writes that a leader change has lost, and replace a crashed or removed leader at once.",
     ),
-    "SelfRepair": Gate(
+    SelfRepair=Gate(
         BETA,
         "self_repair",
         "Only in etcdkit. Repair a corrupt store at startup, and hold back a member that has lost log entries.",
     ),
-}
+)
 # Each sets all gates of its stage that are not named.
-STAGE_GATES: Final = {"AllAlpha": ALPHA, "AllBeta": BETA}
+STAGE_GATES: Final = frozendict(AllAlpha=ALPHA, AllBeta=BETA)
 
 
 def stage_of(name: str) -> str:

@@ -22,11 +22,11 @@ from typing import Final, Literal
 
 from etcdkit.base.behavior import BEHAVE_AS_CHOICES
 
-Kind = Literal[
+type Kind = Literal[
     "string", "bool", "int", "int64", "uint", "uint32", "uint64", "float", "duration",
     "urls", "urls-or-star", "strings", "cipher-suites", "gates", "select", "ignored",
 ]  # fmt: skip
-Support = Literal["works", "harmless", "refused"]
+type Support = Literal["works", "harmless", "refused"]
 
 WORKS: Final = "works"
 HARMLESS: Final = "harmless"
@@ -309,16 +309,16 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
 )
 
 # Settings that have a key in the map client-transport-security, but no flag.
-FILE_ONLY: Final[dict[str, ServerFlag]] = {flag.name: flag for flag in (
+FILE_ONLY: Final = frozendict({flag.name: flag for flag in (
     ServerFlag("client-cert-allowed-cn", "string", "", SECURITY, WORKS, "Common names; a client certificate must have one of them.", key=NO_KEY),
     ServerFlag("client-skip-client-san-verification", "bool", "false", SECURITY, WORKS, "On the metrics port, do not compare addresses with certificates.", key=NO_KEY),
-)}
+)})
 # fmt: on
 
 # Flags of the command itself, which are not settings of a member.
 COMMAND_FLAGS: Final = frozenset({"check", "config-file", "version"})
 
-BY_NAME: Final[dict[str, ServerFlag]] = {flag.name: flag for flag in FLAGS}
+BY_NAME: Final = frozendict({flag.name: flag for flag in FLAGS})
 
 
 def setting_flags() -> tuple[ServerFlag, ...]:

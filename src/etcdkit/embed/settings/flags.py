@@ -19,13 +19,13 @@ INVALID_VALUE: Final = "invalid value"
 _SWITCH_WORDS: Final = dict.fromkeys(("on", "yes", "y", "1"), "true") | dict.fromkeys(("off", "no", "n", "0"), "false")
 
 # [lowest, highest] value of each integer kind; Go's int and uint have 64 bits here.
-NUMBER_RANGES: Final = {
-    "int": (-(1 << 63), (1 << 63) - 1),
-    "int64": (-(1 << 63), (1 << 63) - 1),
-    "uint": (0, (1 << 64) - 1),
-    "uint32": (0, (1 << 32) - 1),
-    "uint64": (0, (1 << 64) - 1),
-}
+NUMBER_RANGES: Final = frozendict(
+    int=(-(1 << 63), (1 << 63) - 1),
+    int64=(-(1 << 63), (1 << 63) - 1),
+    uint=(0, (1 << 64) - 1),
+    uint32=(0, (1 << 32) - 1),
+    uint64=(0, (1 << 64) - 1),
+)
 
 
 class UsageError(Exception):
