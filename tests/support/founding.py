@@ -1,6 +1,6 @@
 """Clusters whose members a test starts one by one."""
 
-from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
+from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
 from tests.support.harness_cluster import RunningCluster
 
 EXISTING = "--initial-cluster-state=existing"
@@ -27,6 +27,10 @@ def read_cluster_id(cluster):
             ids.add(client.kv.get(b"key").header.cluster_id)
     [cluster_id] = ids
     return cluster_id
+
+
+def is_drawn(cluster_id, of_flags):
+    return cluster_id == NewCluster(member_id=0, cluster_id=of_flags, members=()).draw_id(cluster_id) != of_flags
 
 
 def id_of_flags(cluster):

@@ -23,6 +23,7 @@ OBSTACLE = "does not protect the peer port"
 PAIR = "--cert-file=member.crt --key-file=member.key"
 MUTUAL_TLS = f"{PAIR} --trusted-ca-file=ca.crt --client-cert-auth=true"
 PEER_TLS = " ".join(flag.replace("--", "--peer-") for flag in MUTUAL_TLS.split())
+SERVER_TLS = {"cert-file": "member.crt", "key-file": "member.key", "trusted-ca-file": "ca.crt"}
 
 
 def urls(clients, peers, *, listen="0.0.0.0"):
@@ -33,10 +34,13 @@ def urls(clients, peers, *, listen="0.0.0.0"):
     )
 
 
+def as_keys(flags):
+    return dict(flag.removeprefix("--").split("=", 1) for flag in ["--data-dir=data", *flags.split()])
+
+
 def file_with(**more):
-    settings = dict(flag.removeprefix("--").split("=", 1) for flag in urls("https", "http").split())
-    tls = {"cert-file": "member.crt", "key-file": "member.key", "trusted-ca-file": "ca.crt", "client-cert-auth": True}
-    return json.dumps(settings | {"data-dir": "data", "client-transport-security": tls | more})
+    tls = SERVER_TLS | {"client-cert-auth": True} | more
+    return json.dumps(as_keys(urls("https", "http")) | {"client-transport-security": tls})
 
 
 class SetUp(NamedTuple):
@@ -54,6 +58,21 @@ def as_variables(flags):
 PLAIN, SECURE = f"http://{HOST}:2379", f"https://{HOST}:2379"
 KARMADA = SetUp(SECURE, f"{urls('https', 'http')} {MUTUAL_TLS} --snapshot-count=10000")
 DRUID = SetUp(SECURE, file=file_with())
+KOPS = (
+    f"{MUTUAL_TLS} {PEER_TLS} --logger=zap --log-outputs=stdout --enable-v2=false --strict-reconfig-check=true "
+    "--experimental-initial-corrupt-check=true --initial-cluster-state=new"
+)
+PIGSTY = as_keys(urls("https", "https", listen=HOST)) | {
+    "client-transport-security": SERVER_TLS,
+    "peer-transport-security": SERVER_TLS,
+    "quota-backend-bytes": 16 << 30,
+    "auto-compaction-mode": "periodic",
+    "auto-compaction-retention": "24h",
+    "log-format": "json",
+    "log-outputs": ["log"],
+    "enable-log-rotation": True,
+    "log-rotation-config-json": '{"maxsize": 100, "maxage": 14, "maxbackups": 0, "localtime": true, "compress": true}',
+}
 SET_UPS = {
     "Karmada": KARMADA,
     "etcd-druid": DRUID,
@@ -81,6 +100,21 @@ SET_UPS = {
     "Autobase": SetUp(
         PLAIN, variables=as_variables(f"{urls('http', 'http')} --election-timeout=5000 --heartbeat-interval=1000")
     ),
+    "kOps": SetUp(SECURE, variables=as_variables(f"{urls('https', 'https')} {KOPS}")),
+    "M3": SetUp(
+        PLAIN,
+        f"--name etcd-0 --listen-peer-urls http://{HOST}:2380 --listen-client-urls {PLAIN},http://127.0.0.1:2379 "
+        f"--advertise-client-urls {PLAIN} --initial-advertise-peer-urls http://127.0.0.1:2380 "
+        "--initial-cluster etcd-0=http://127.0.0.1:2380 --initial-cluster-token etcd-cluster-1",
+        {"ETCDCTL_API": "3"},
+    ),
+    "Vitess": SetUp(
+        PLAIN,
+        f"{urls('http', 'http')} --initial-cluster-token=lockserver",
+        as_variables("--auto-compaction-mode=revision --auto-compaction-retention=1000")
+        | as_variables(f"--quota-backend-bytes={8 << 30} --max-request-bytes={8 << 20}"),
+    ),
+    "Pigsty": SetUp(SECURE, file=json.dumps(PIGSTY)),
     "auto-tls beside certificates": SetUp(SECURE, file=file_with(**{"auto-tls": True})),
 }
 
@@ -91,7 +125,7 @@ class Site:
     def __init__(self, folder, hosts):
         self._folder, self._way = folder, hosts.on("host")
         authority = Authority(folder, "ca")
-        pair = authority.issue("member", hosts=[HOST])
+        pair = authority.issue("member", hosts=[HOST, "127.0.0.1"])
         for source, name in ((authority.cert, "ca.crt"), (pair.cert, "member.crt"), (pair.key, "member.key")):
             (folder / name).write_bytes(source.read_bytes())
 
@@ -107,7 +141,7 @@ class Site:
         )
 
     def ctl(self, endpoint, *words, program=None):
-        tls = ["--cacert=ca.crt", "--cert=member.crt", "--key=member.key"] if endpoint.startswith("https") else []
+        tls = ["--cacert=ca.crt", "--cert=member.crt", "--key=member.key"] if "s://" in endpoint else []
         program = program or reference_binary("etcdctl")
         return self.run(program, f"--endpoints={endpoint}", PATIENT_DIAL, PATIENT_COMMAND, *tls, *words).stdout
 
@@ -125,8 +159,10 @@ class Site:
     @contextmanager
     def serving(self, program, set_up, *more):
         log, command = self._folder / "log", [*self._way, program, *self._arguments(set_up), *more]
-        with log.open("w") as output:
-            member = subprocess.Popen(command, cwd=self._folder, env=clean_environment(set_up.variables), stderr=output)
+        log.write_text("")
+        with log.open("a") as output:  # a member may also open the file itself
+            environment = clean_environment(set_up.variables)
+            member = subprocess.Popen(command, cwd=self._folder, env=environment, stdout=output, stderr=output)
         try:
             wait_until(lambda: "serving client traffic" in log.read_text(), log.read_text, needs=member)
             yield
@@ -152,6 +188,38 @@ def test_it_takes_over_from_upstream_with_the_same_settings(site, set_up):
 
     with site.serving(OURS, set_up):
         assert site.ctl(set_up.endpoint, "get", "key") == "key\nvalue\n"
+
+
+with_both = pytest.mark.parametrize("find", [ours_binary, reference_binary], ids=["ours", "upstream"])
+
+
+@with_both
+def test_kops_reads_a_backup_through_a_forced_member_on_unix_sockets(site, tmp_path, find):
+    with site.serving(reference_binary("etcd"), SET_UPS["kOps"]):
+        site.ctl(SECURE, "put", "key", "value")
+        site.ctl(SECURE, "snapshot", "save", "backup.db")
+    (tmp_path / "data").rename(tmp_path / "old")
+    clients, peers = "unixs://127.0.0.1:8002", "unixs://127.0.0.1:8003"
+    identity = f"--name=restore --initial-cluster=restore={peers} --initial-advertise-peer-urls={peers}"
+    ports = f"--listen-client-urls={clients} --advertise-client-urls={clients} --listen-peer-urls={peers}"
+
+    site.run(find("etcdctl"), "snapshot", "restore", "backup.db", "--data-dir=data", *identity.split())
+
+    with site.serving(find("etcd"), SetUp(clients, "--force-new-cluster", as_variables(f"{identity} {ports} {KOPS}"))):
+        assert site.ctl(clients, "get", "key") == "key\nvalue\n"
+
+
+@with_both
+def test_cilium_makes_its_users_on_loopback_and_then_serves_with_certificates(site, find):
+    local = "http://127.0.0.1:2379"
+    with site.serving(find("etcd"), SetUp(local)):
+        for name in ("root", "member"):
+            site.ctl(local, "user", "add", name, "--no-password")
+            site.ctl(local, "user", "grant-role", name, "root")
+        assert site.ctl(local, "auth", "enable").endswith("Authentication Enabled\n")
+
+    with site.serving(find("etcd"), SET_UPS["Cilium"]):
+        assert site.ctl(SECURE, "put", "key", "value") == "OK\n"
 
 
 @pytest.mark.needs("curl")

@@ -1,5 +1,6 @@
 """A member of ours as discovery service: three members, real or ours, follow docs/deploy/proxies.md."""
 
+import json
 import re
 import subprocess
 import uuid
@@ -10,7 +11,9 @@ from typing import Final
 
 import pytest
 
+from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from tests.support.compat.etcd34 import find_etcd34
+from tests.support.founding import is_drawn
 from tests.support.harness import EtcdProcess, clean_environment, start_etcd, wait_until_healthy
 from tests.support.machine import need
 from tests.support.ours import ours_binary
@@ -65,6 +68,12 @@ def test_three_members_found_a_cluster(service: EtcdProcess, tmp_path: Path, ver
             wait_until_healthy(member)
         listed = run(f"etcdctl --endpoints={members[0].endpoint} member list")
         assert sorted(line.split(", ")[2] for line in listed.splitlines()) == list(NAMES)
+        status = json.loads(run(f"etcdctl --endpoints={members[0].endpoint} endpoint status -w json"))
+    cluster_id = status[0]["Status"]["header"]["cluster_id"]
+    [token] = re.findall(r"--discovery(?:-token)?[= ](\S+)", " ".join(flags))
+    urls = {name: (member.peer_url,) for name, member in zip(NAMES, members, strict=True)}
+    of_flags = plan_new_cluster(urls, NAMES[0], token).cluster_id
+    assert is_drawn(cluster_id, of_flags) if whose == "ours" else cluster_id == of_flags
     registered = run(look)
     for name, member in zip(NAMES, members, strict=True):
         assert f"{name}={member.peer_url}" in registered

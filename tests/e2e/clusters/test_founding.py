@@ -11,9 +11,9 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
+from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from tests.support.faults.repairs import check_same_keys, put_keys, read_keys, run_to_exit, start_cluster, start_until
-from tests.support.founding import has_log, id_of_flags, plan, read_cluster_id
+from tests.support.founding import has_log, id_of_flags, is_drawn, plan, read_cluster_id
 from tests.support.harness import clean_environment, free_port, read_page
 from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.hosts.discovery_host import MAKE_HOST, PREPARE
@@ -41,10 +41,6 @@ serve_names "$AFTER"
 member b 127.0.0.2
 wait_for 'ready to serve' a.log
 """
-
-
-def is_drawn(cluster_id, of_flags):
-    return cluster_id == NewCluster(member_id=0, cluster_id=of_flags, members=()).draw_id(cluster_id) != of_flags
 
 
 def test_two_emptied_members_wait_for_the_third_and_are_then_refused(tmp_path):

@@ -18,6 +18,7 @@ from tests.e2e.recovery.restores import (
     start_all,
 )
 from tests.support.faults.repairs import check_same_keys, put_keys, read_keys, run_to_exit, start_cluster, start_until
+from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
@@ -287,6 +288,24 @@ def test_kubeasz_restores_with_the_old_token_and_a_host_misses_it(tmp_path):
         missed.start()
 
         check_one_cluster(cluster)
+
+
+@pytest.mark.parametrize("find", [ours_binary, reference_binary], ids=["ours", "upstream"])
+@pytest.mark.parametrize("has_wal_dir", [False, True], ids=["RKE", "a forgotten --wal-dir"])
+def test_each_host_restores_its_own_snapshot_of_an_idle_cluster(tmp_path, find, has_wal_dir):
+    with start_etcd_cluster(tmp_path, 3, binaries=[find("etcd")] * 3) as cluster:
+        put_keys(cluster, cluster.members[0], "kept", 3)
+        for member in cluster.members:
+            read_keys(cluster, member)
+            cluster.ctl("snapshot", "save", str(tmp_path / f"{member.name}.db"), at=member)
+        for member in cluster.members:
+            member.kill()
+            restore(member, tmp_path / f"{member.name}.db", *flags_of(member, cluster.token), program=find("etcdctl"))
+            member.flags = [f"--wal-dir={tmp_path}/{member.name}.wal"] if has_wal_dir else []
+
+        start_all(cluster)
+
+        check_one_cluster(cluster, revision_min=BUMP if find is ours_binary else 0)
 
 
 def test_members_that_got_only_the_db_of_different_restores_wait_until_that_is_mended(tmp_path):
