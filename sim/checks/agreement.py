@@ -37,7 +37,7 @@ from sim.checks.rules.states import StateSummaries
 from sim.checks.rules.withdrawals import Sighting
 from sim.workloads.requests import OwnRequest, read_own_request
 
-V2Tree = dict[str, str | None]
+type V2Tree = dict[str, str | None]
 
 
 class BegunRound(NamedTuple):
@@ -56,6 +56,7 @@ class SharedHistory:
         self._clock = clock
         self._votes: dict[tuple[int, int], int] = {}  # (member, term) -> candidate
         self._leaders: dict[int, int] = {}  # term -> member
+        self._forgotten_terms: dict[int, int] = {}  # member -> the newest term that it may have led unknowingly
         self._commits: dict[int, int] = {}  # term -> its leader's commit index at its election
         self._entries: list[Entry] = [Entry()]  # Invariant: entry i has index i; at least one member applied it.
         self._committed: list[int] = [0]  # terms of the committed entries, by index
@@ -136,6 +137,11 @@ class SharedHistory:
         """All disks were lost before there was a leader. The next cluster has the same member ids, and votes anew."""
         self._votes.clear()
 
+    def forget_member(self, member: int) -> None:
+        """It has lost a part of its log, and will go on under its old ID: without its votes and its terms."""
+        self._votes = {key: candidate for key, candidate in self._votes.items() if key[0] != member}
+        self._forgotten_terms[member] = self.newest_leader_term
+
     def _note_vote(self, member: int, term: int, candidate: int) -> None:
         known = self._votes.setdefault((member, term), candidate)
         if known != candidate:
@@ -164,7 +170,7 @@ class SharedHistory:
     def check_start(self, member: int, term: int) -> None:
         """Check the term that a member finds on its disk: it must not be able to win a term twice."""
         for led, leader in self._leaders.items():
-            if leader == member and led > term:
+            if leader == member and led > max(term, self._forgotten_terms.get(member, 0)):
                 raise InvariantError(f"{member} led term {led}, and starts again in term {term}")
 
     def note_commits(self, raft: Raft) -> None:

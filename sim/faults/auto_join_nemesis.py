@@ -1,4 +1,4 @@
-"""The nemesis of a cluster with --auto-join: to the usual faults it adds wiped and absent disks, and faults in steps.
+"""The nemesis of a cluster with --auto-join: it adds wiped and absent disks, corrupt logs, and faults in steps.
 
 It keeps a quorum of disks, except in runs with `loses_quorum`: there it once wipes most disks while the other members
 are down, which is when a second cluster would be founded.
@@ -14,6 +14,8 @@ from sim.world.machine import Machine
 BOOT_SECONDS: Final = 0.5
 WIPE_SECONDS: Final = 4.0
 ABSENT_SECONDS: Final = 2.0
+# Of the lost disks. Such a member never founds, so the cluster must have had a leader.
+CORRUPT_LOG_SHARE: Final = 0.3
 # Longer than a founding takes.
 OUTAGE_SECONDS: Final = 5.0
 
@@ -40,8 +42,8 @@ class AutoJoinNemesis(Nemesis):
         super().stop()
         for machine in self._site.machines.values():
             self._site.boot(machine)
-            if machine.waiting is not None:
-                machine.waiting.loop.resume()
+            if machine.starting:
+                machine.starting.loop.resume()
 
     def _boot_later(self, machine: Machine, seconds: float = BOOT_SECONDS) -> None:
         self._site.schedule.call_later(self._later(seconds), self._site.boot, machine)
@@ -59,10 +61,10 @@ class AutoJoinNemesis(Nemesis):
             return
         if chance < 0.15:
             self._partitions.cut_anywhere()
-        elif chance < 0.3 and machine.waiting is not None:
+        elif chance < 0.3 and machine.starting:
             site.trace.add(machine.address, "pause")
-            machine.waiting.loop.pause()
-            site.schedule.call_later(self._later(2.0), machine.waiting.loop.resume)
+            machine.starting.loop.pause()
+            site.schedule.call_later(self._later(2.0), machine.starting.loop.resume)
         elif chance < 0.45:
             self._wipe_if_safe(machine)
         else:
@@ -82,6 +84,8 @@ class AutoJoinNemesis(Nemesis):
         if is_late and site.has_valid_disk(machine):
             site.detach(machine)
             site.schedule.call_later(self._later(ABSENT_SECONDS), self._attach, machine)
+        elif site.history.has_had_leader and site.has_valid_disk(machine) and self._rng.random() < CORRUPT_LOG_SHARE:
+            site.break_log(machine)
         else:
             site.wipe(machine)
         self._boot_later(machine)

@@ -16,7 +16,7 @@ from typing import Final
 from etcdkit.base.invariant import InvariantError
 from sim.faults.nemesis import Nemesis
 from sim.world.auto_join import TOKEN, TWIN, AutoJoinCluster
-from sim.world.machine import peer_url
+from sim.world.host import list_members, peer_url
 
 NEIGHBOURS: Final = (51, 52, 53)
 # Enough for a founding and an election, or for a join, unless faults delay them.
@@ -32,8 +32,7 @@ def found_again(site: AutoJoinCluster, rng: random.Random) -> None:
     site.switch_off()
     for machine in listed:
         site.detach(machine)
-        members = {each.identity.name: each.identity.initial_advertise_peer_urls for each in listed}
-        machine.identity = replace(machine.identity, initial_cluster=members)
+        machine.config = replace(machine.config, initial_cluster=list_members(each.number for each in listed))
         schedule.call_later(rng.random(), site.switch_on, machine)
     nemesis.start()
     schedule.run_until(schedule.now + PHASE_SECONDS * (0.5 + rng.random()))
@@ -64,20 +63,20 @@ def add_neighbour(site: AutoJoinCluster, rng: random.Random) -> None:
     site.switch_off()
     # The name shows the mistake, or the token, or both.
     name, token = rng.choice((("m53", TOKEN), ("m1", "neighbour"), ("m53", "neighbour")))
-    wrong = {"m51": (peer_url(51),), "m52": (peer_url(52),), name: (peer_url(1),)}
+    wrong = f"{list_members(NEIGHBOURS[:2])},{name}={peer_url(1)}"
     machines = [site.add_machine(number, number, NEIGHBOURS, token) for number in NEIGHBOURS]
-    identities = [machine.identity for machine in machines]
+    configs = [machine.config for machine in machines]
     for machine in machines:
         machine.is_neighbour = True
     for machine in machines[:2]:
-        machine.identity = replace(machine.identity, initial_cluster=wrong)
+        machine.config = replace(machine.config, initial_cluster=wrong)
     for machine in site.machines.values():
         site.switch_on(machine)
     nemesis.start()
     schedule.run_until(schedule.now + PHASE_SECONDS)
-    for machine, identity in zip(machines, identities, strict=True):
+    for machine, config in zip(machines, configs, strict=True):
         site.crash(machine.address, power=False)
-        machine.identity = identity
+        machine.config = config
         site.boot(machine)
     schedule.run_until(schedule.now + PHASE_SECONDS / 2)
     nemesis.stop()

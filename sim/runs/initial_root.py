@@ -30,10 +30,11 @@ from sim.faults.planted import NO_FAULTS
 from sim.settings import CRASH, PARTITION, PAUSE, SLOW_APPLY, STALLED_LINK, TORN_WRITE, Ambush, Settings
 from sim.trace import Trace
 from sim.workloads.requests import ClientOperation
-from sim.world.auto_join import AutoJoinCluster, StepHandler
+from sim.world.auto_join import AutoJoinCluster
 from sim.world.clock import Schedule, as_any
 from sim.world.cluster import OperatorRequest, SimulatedCluster
 from sim.world.disk import CLUSTER_ID, Disk, fresh_disk
+from sim.world.host import StepHandler
 from sim.world.process import SimulatedProcess
 
 # The seeds that end in this digit have this run.

@@ -25,9 +25,8 @@ from sim.faults.planted import NO_FAULTS
 from sim.settings import Settings
 from sim.trace import Trace
 from sim.world.clock import Schedule
-from sim.world.host import plan_restored
+from sim.world.host import list_members, peer_url, plan_restored
 from sim.world.hosts import HostCluster, Site, settings_for_hosts
-from sim.world.machine import peer_url
 from sim.world.volume import BACKUP_KEY, Volume
 
 # The seeds that end in this digit have this run.
@@ -66,7 +65,7 @@ class Restores:
 
         cluster.on_opened, self._has_members = check_only_one, False
         for site in self._sites:
-            site.config = replace(site.config, initial_cluster=f"{site.config.name}={peer_url(site.number)}")
+            site.config = replace(site.config, initial_cluster=list_members([site.number]))
         self._restore(self._sites)
         cluster.switch_on(self._sites)
         cluster.wait_until(

@@ -3,17 +3,20 @@
     a store is corrupt                                        it is rebuilt, or fetched from a donor
     a minority starts without its volumes, or all hosts do    they are refused; all found another cluster
     some of the volumes return, then all                      the majority serves, then all do
+    a host loses its log, or gets an old copy of it           it waits while a voter is off, and then serves
     one host keeps --force-new-cluster                        it is refused, also once its peers are off
 
 founding.py has the losses that come in the middle of a founding.
 
 Checks, in addition to those of sim.world.hosts
   * A host does not open its files while its volume is missing, and its peers have theirs.
+  * A host that has lost entries does not open its files while a voter is off: that may have the only copy of a write.
   * --force-new-cluster does not open the files beside a quorum, nor at a retry. It does in a real recovery.
 """
 
 import random
 from collections.abc import Sequence
+from copy import deepcopy
 from dataclasses import replace
 from typing import Final
 
@@ -77,6 +80,47 @@ class VolumeFaults:
         self._restart(rest)
         self._wait_serving(self._sites)
 
+    def lose_log(self) -> None:
+        """All hosts lose power. One comes back empty, and with the state `existing`."""
+        lost, silent = self._rng.sample(self._sites, 2)
+        self._cluster.switch_off(self._sites)
+        self._cluster.lose_entries(lost, Volume())
+        lost.config = replace(lost.config, initial_cluster_state="existing")
+        self._hold_back(lost, silent)
+
+    def roll_back(self) -> None:
+        """A follower restarts with an old copy of its volume. Without faults: only the same leader reveals that."""
+        cluster, leader = self._cluster, self._cluster.leader()
+        silent = next((site for site in self._sites if leader and cluster.find_process(site) is leader), None)
+        if leader is None or silent is None:
+            return
+        lost, term = self._rng.choice([site for site in self._sites if site is not silent]), leader.server.raft.term
+        cluster.switch_off([lost])
+        old = deepcopy(lost.volume)
+        cluster.switch_on([lost])
+        self._wait_serving([lost])
+        cluster.schedule.run_until(cluster.schedule.now + 1.0)  # for its acknowledgements
+        if cluster.leader() is not leader or leader.server.raft.term != term:
+            return
+        cluster.switch_off([lost])
+        cluster.lose_entries(lost, old)
+        cluster.switch_on([lost])
+        cluster.wait_until(
+            lambda: bool(old.repair_record.lost_id) or cluster.leader() is not leader, "no loss of entries is recorded"
+        )
+        if old.repair_record.lost_id:
+            cluster.switch_off([silent])
+            self._hold_back(lost, silent)
+
+    def _hold_back(self, lost: Site, silent: Site) -> None:
+        """Start all hosts but one that is off, and then that one, too."""
+        self._barred = {lost: "with lost entries, although a voter is off"}
+        self._cluster.switch_on(site for site in self._sites if site is not silent)
+        self._cluster.run_with_faults(self._rng.random() * RETRIES_SECONDS)
+        self._barred = {}
+        self._restart([silent])
+        self._wait_serving(self._sites)
+
     def forget_force(self) -> None:
         """Without faults: a peer that does not answer counts as lost."""
         cluster, forced = self._cluster, self._rng.choice(self._sites)
@@ -123,17 +167,29 @@ class VolumeFaults:
             raise InvariantError(f"host {site.number} starts {self._barred[site]}")
 
 
+FAULTS: Final = (
+    VolumeFaults.break_store,
+    VolumeFaults.lose_minority,
+    VolumeFaults.lose_all,
+    VolumeFaults.lose_log,
+    VolumeFaults.roll_back,
+)
+
+
 def has_volumes(seed: int) -> bool:
     return seed % 10 == VOLUMES_DIGIT
 
 
 def run_volumes(usual: Settings, rng: random.Random, schedule: Schedule, trace: Trace) -> None:
     """Run with the timing and the limits of `usual`. Raise the fault."""
-    cluster = HostCluster(settings_for_hosts(usual, rng), rng, schedule, trace, NO_FAULTS)
+    settings, fault = settings_for_hosts(usual, rng), rng.choice(FAULTS)
+    if fault is VolumeFaults.lose_log:  # as for a late founder: with the shipped limit, the first entries come together
+        settings = replace(settings, entries_per_message_bytes=1 << 20)
+    cluster = HostCluster(settings, rng, schedule, trace, NO_FAULTS)
     try:
         volumes = VolumeFaults(cluster, rng)
         volumes.found()
-        rng.choice((volumes.break_store, volumes.lose_minority, volumes.lose_all))()
+        fault(volumes)
         if rng.random() < 0.5:
             volumes.forget_force()
     finally:

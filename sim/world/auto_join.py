@@ -11,42 +11,33 @@ Checks, in addition to those of every run
   * After the faults, all machines become voters and publish their names, unless a quorum has lost its disks.
 """
 
-import logging
+import asyncio
 import random
 from collections.abc import Callable, Collection
 from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from etcdkit.base.ids import compute_member_id
 from etcdkit.base.invariant import InvariantError
-from etcdkit.embed.start.tickets import Tickets
-from etcdkit.pb.raft_values import HardState
-from etcdkit.server.bootstrap.recover import Identity
+from etcdkit.embed.settings.config import Config
+from etcdkit.embed.start.tickets import SecondCluster
+from etcdkit.server.datadir.plan import Plan
 from sim.checks.agreement import SharedHistory
 from sim.workloads.watch_client import WatchClient
 from sim.world.clock import ProcessLoop
 from sim.world.cluster import SimulatedCluster
-from sim.world.disk import Disk, fresh_disk
+from sim.world.disk import Disk
+from sim.world.host import SimulatedHost, list_members, number_of, peer_url
 from sim.world.http import Application
-from sim.world.machine import AbsentVolume, JoinedProcess, Machine, WaitingProcess, peer_url
+from sim.world.machine import AbsentVolume, JoinedProcess, Machine
 from sim.world.process import SimulatedProcess
+from sim.world.volume import Volume
 
 TWIN: Final = 99
 TOKEN: Final = "simulated"
 # How often members dial those whom they cannot reach. Real ones do it ten times a second.
 DIAL_SECONDS: Final = 0.5
-
-
-class StepHandler(logging.Handler):
-    """Passes on the log lines of --auto-join: each one is a step."""
-
-    def __init__(self, on_step: Callable[[str], None]) -> None:
-        super().__init__()
-        self._on_step = on_step
-
-    def emit(self, record: logging.LogRecord) -> None:
-        reason = getattr(record, "fields", {}).get("reason", "")
-        self._on_step(f"{record.msg.removeprefix('auto-join: ')} {reason}".rstrip())
 
 
 class AutoJoinCluster(SimulatedCluster):
@@ -69,15 +60,15 @@ class AutoJoinCluster(SimulatedCluster):
         self.schedule.call_later(DIAL_SECONDS, self._dial)
 
     def add_machine(self, number: int, named_after: int, listed: Collection[int], token: str = TOKEN) -> Machine:
-        identity = Identity(
+        config = Config(
             name=f"m{named_after}",
             initial_advertise_peer_urls=(peer_url(named_after),),
             initial_cluster_token=token,
-            initial_cluster={f"m{each}": (peer_url(each),) for each in listed},
+            initial_cluster=list_members(listed),
+            auto_join=True,
         )
-        address = identity.new_cluster().member_id if number in listed else number
-        machine = Machine(number=number, identity=identity, address=address, log=logging.Logger("auto-join"))
-        machine.log.addHandler(StepHandler(partial(self._note_step, machine)))
+        address = compute_member_id(config.initial_advertise_peer_urls, token) if number in listed else number
+        machine = Machine(number=number, config=config, address=address)
         self.machines[number] = machine
         if address != number:
             self.trace.names[address] = number
@@ -92,14 +83,33 @@ class AutoJoinCluster(SimulatedCluster):
     # -- processes
 
     def boot(self, machine: Machine) -> None:
-        """Run a machine's command line, unless it runs, or would refuse to."""
-        if machine.waiting is not None or machine.is_off or machine.tickets.former_cluster:
+        """Run a machine's command line, unless it runs."""
+        if machine.starting or machine.is_off or machine.address in self.processes:
             return
-        if machine.address in self.disks:
-            super().start(machine.address)
-            return
-        rng = random.Random(self.rng.random())
-        machine.waiting = WaitingProcess(self._context, machine, rng, partial(self._create_files, machine))
+        host = machine.starting = SimulatedHost(
+            self._context,
+            number=machine.number,
+            address=machine.address,
+            config=machine.config,
+            volume=machine.volume,
+            wall_ns=self.schedule.wall_ns,
+            rng=random.Random(self.rng.random()),
+            find_process=self.find,
+            on_step=partial(self._note_step, machine),
+            clock_rate=1.0 + self.settings.clock_skew * (2 * self.rng.random() - 1),
+        )
+        host.on_created = partial(self._note_files, machine)
+        host.start(partial(self._on_started, machine))
+
+    def _on_started(self, machine: Machine, start: asyncio.Task[Plan]) -> None:
+        try:
+            if start.result().facts.log.is_intact:
+                super().start(machine.address)
+            else:  # a moment later, so that a fault can come first
+                self.schedule.call_later(0.02, self.start, machine.address)
+        except SecondCluster:
+            self.trace.add(machine.address, "refuse", "it has founded a second cluster")
+        machine.starting = None
 
     def _find_machine(self, address: int) -> Machine | None:
         return next((machine for machine in self.machines.values() if machine.address == address), None)
@@ -111,40 +121,46 @@ class AutoJoinCluster(SimulatedCluster):
 
     def crash(self, member: int, *, power: bool) -> None:
         machine = self._find_machine(member)
-        if machine is not None and machine.waiting is not None:
-            self.trace.add(member, "crash", "without data")
-            machine.waiting.loop.kill()
-            machine.waiting = None
+        if machine is not None and machine.starting:
+            self.trace.add(member, "crash", "during the start")
+            machine.starting.loop.kill()
+            machine.starting = None
         super().crash(member, power=power)
 
     def wipe(self, machine: Machine) -> None:
+        self._lose_data(machine, "wipe")
+        machine.volume = Volume()
+
+    def break_log(self, machine: Machine) -> None:
+        """Crash a machine, which then finds its log corrupt."""
+        self._lose_data(machine, "corrupt")
+        machine.volume.is_log_corrupt = True
+
+    def _lose_data(self, machine: Machine, event: str) -> None:
         self.crash(machine.address, power=True)
-        self.trace.add(machine.address, "wipe")
+        self.trace.add(machine.address, event)
         self.disks.pop(machine.address, None)
         self._wiped.add(machine.address)
         self.removed.discard(machine.address)
-        machine.tickets = Tickets()
         if not self.disks:
             self._owners.clear()
 
     def detach(self, machine: Machine) -> None:
         """Crash a machine, and take its volume away until `attach`. Meanwhile it has an empty disk."""
         self.trace.add(machine.address, "detach")
-        machine.absent = AbsentVolume(
-            member_id=machine.address, disk=self.disks[machine.address], tickets=machine.tickets
-        )
+        machine.absent = AbsentVolume(member_id=machine.address, volume=machine.volume)
         self.wipe(machine)
 
     def attach(self, machine: Machine) -> None:
         """Crash a machine, and mount its volume again. That hides what it has written without it."""
-        volume, machine.absent = machine.absent, None
-        assert volume is not None
+        absent, machine.absent = machine.absent, None
+        assert absent is not None and absent.volume.disk is not None
         self.wipe(machine)
-        self.trace.add(volume.member_id, "attach")
-        machine.address, machine.tickets = volume.member_id, volume.tickets
-        self._owners[volume.member_id], self.disks[volume.member_id] = machine.number, volume.disk
-        if not volume.is_given_up:
-            self._wiped.discard(volume.member_id)
+        self.trace.add(absent.member_id, "attach")
+        machine.address, machine.volume = absent.member_id, absent.volume
+        self._owners[absent.member_id], self.disks[absent.member_id] = machine.number, absent.volume.disk
+        if not absent.is_given_up:
+            self._wiped.discard(absent.member_id)
 
     def switch_off(self) -> None:
         """Cut the power of all machines. From now on there may be a second cluster, and no client is served."""
@@ -169,26 +185,20 @@ class AutoJoinCluster(SimulatedCluster):
     def end(self) -> None:
         super().end()
         for machine in self.machines.values():
-            if machine.waiting is not None:
-                machine.waiting.loop.kill()
+            if machine.starting:
+                machine.starting.loop.kill()
 
-    def _create_files(self, machine: Machine, identity: Identity) -> None:
-        """Do what server.bootstrap.recover does with an empty directory, and start the member a moment later."""
-        assert machine.waiting is not None
-        machine.waiting.loop.kill()
-        machine.waiting = None
-        if identity.existing_cluster is None:
-            new = identity.new_cluster()
-            member_id, disk = new.member_id, fresh_disk(new.entries(), new.hard_state())
-            disk.cluster_id = new.cluster_id
-            if not self._allows_second_cluster and any(
-                each.cluster_id != new.cluster_id for each in self.disks.values()
-            ):
-                raise InvariantError(f"machine {machine.number} founds a second cluster")
-        else:
-            member_id, disk = identity.existing_cluster.member_id, fresh_disk([], HardState())
-            disk.remotes, disk.cluster_id = identity.existing_cluster.remotes, identity.existing_cluster.cluster_id
-            self.trace.names[member_id] = 100 * (self.trace.counts["files"] + 1) + machine.number
+    def _note_files(self, machine: Machine) -> None:
+        """Check the log that a start has created."""
+        disk, cluster = machine.volume.disk, machine.volume.cluster
+        assert disk is not None and cluster is not None
+        member_id, is_founder = cluster.member_id, not disk.remotes
+        if not is_founder:
+            self.trace.names[member_id] = 100 * self.trace.counts["files"] + machine.number
+        elif not self._allows_second_cluster and any(
+            each.cluster_id != disk.cluster_id for each in self.disks.values()
+        ):
+            raise InvariantError(f"machine {machine.number} founds a second cluster")
         if self._first_machines.setdefault(disk.cluster_id, machine).is_neighbour != machine.is_neighbour:
             raise InvariantError(f"machine {machine.number} joins a foreign cluster")
         # A founding without a leader leaves only votes behind, so the clients' history serves the next one, too.
@@ -200,14 +210,14 @@ class AutoJoinCluster(SimulatedCluster):
             raise InvariantError(f"machine {machine.number} starts with an empty disk under an id that had data")
         self._owners[member_id], self.disks[member_id], machine.address = machine.number, disk, member_id
         self._wiped.discard(member_id)
-        self.trace.add(member_id, "files", "of a founder" if identity.existing_cluster is None else "of a learner")
-        self.schedule.call_later(0.02, self.start, member_id)
 
     def _make_process(self, member: int, disk: Disk, rng: random.Random) -> SimulatedProcess:
         machine = self._find_machine(member)
-        assert machine is not None
+        assert machine is not None and machine.starting is not None
         context = replace(self._context, history=self._histories[disk.cluster_id])
-        return JoinedProcess(context, machine, self._incarnations, disk, rng, self._on_exit, self._check_removal)
+        return JoinedProcess(
+            context, machine, machine.starting, self._incarnations, disk, rng, self._on_exit, self._check_removal
+        )
 
     def _check_removal(self, number: int, member_id: int) -> None:
         if member_id in self.disks or self._owners.get(member_id, number) != number:
@@ -219,7 +229,7 @@ class AutoJoinCluster(SimulatedCluster):
     # -- the network
 
     def addresses(self) -> list[int]:
-        return sorted([*self.processes, *(each.address for each in self.machines.values() if each.waiting)])
+        return sorted({*self.processes, *(each.address for each in self.machines.values() if each.starting)})
 
     def cluster_of(self, member: int) -> int:
         return self.disks[member].cluster_id if member in self.disks else 0
@@ -231,9 +241,9 @@ class AutoJoinCluster(SimulatedCluster):
         return rng.choice(sorted(self.processes) or [machine.address for machine in self.machines.values()])
 
     def _find_application(self, host: str) -> tuple[int, tuple[ProcessLoop, Application] | None]:
-        machine = self.machines[int(host.removeprefix("member-"))]
-        if machine.waiting is not None:
-            return machine.address, (machine.waiting.loop, machine.waiting.application)
+        machine = self.machines[number_of(host)]
+        if machine.starting and machine.starting.application:
+            return machine.address, (machine.starting.loop, machine.starting.application)
         process = self.processes.get(machine.address)
         return machine.address, None if process is None else (process.loop, process.application)
 
@@ -246,8 +256,8 @@ class AutoJoinCluster(SimulatedCluster):
                 if peer_url(machine.number) not in urls or self.network.is_cut(caller.member_id, machine.address):
                     continue
                 called = self.processes.get(machine.address)
-                if machine.waiting is not None:
-                    machine.waiting.loop.enter(machine.waiting.newcomer.note_call)
+                if machine.starting and machine.starting.on_raft_call:
+                    machine.starting.loop.enter(machine.starting.on_raft_call)
                 elif called is not None and called.server.cluster_id != caller.server.cluster_id:
                     called.loop.enter(called.server.peers.on_foreign_call, [peer_url(caller.number)])
 

@@ -42,6 +42,7 @@ class Disk:
     cluster_id: int = CLUSTER_ID
     durable: DurableLog | None = None  # what the last process has synced, for the rules
     space_record: RecordKeeper = field(default_factory=RecordKeeper)
+    is_rolled_back: bool = False  # so its member may find that it has lost entries
     torn_tails: int = 0  # that were cut off
 
     def adopt(self, database: Database) -> None:

@@ -8,9 +8,11 @@ write to its volume.
 import asyncio
 import logging
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, closing
+from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Final, cast
 
@@ -21,7 +23,9 @@ from etcdkit.embed.self_repair.donor import export_state
 from etcdkit.embed.self_repair.download import Download
 from etcdkit.embed.self_repair.receiver import Inbox
 from etcdkit.embed.self_repair.rules import Unusable
+from etcdkit.embed.self_repair.start import SelfRepair
 from etcdkit.embed.settings.config import Config
+from etcdkit.embed.start.driver import drive_start
 from etcdkit.embed.start.facts import StartFacts, apply_flags, read_listed
 from etcdkit.embed.start.force_refusal import FILE_NAME, ForceRefusalStore
 from etcdkit.embed.start.host import RecordStore, Repaired, RestoredFiles
@@ -40,10 +44,10 @@ from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.repairs import Repair, RepairStep
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.transport.http1.fetch import BODY_BYTES_MAX, HttpAnswer
-from sim.world.auto_join import StepHandler
 from sim.world.backend import Database, Tables
 from sim.world.backend_jobs import VirtualExport
 from sim.world.clock import ProcessKilled, ProcessLoop, as_any
+from sim.world.cluster_client import VirtualClusterClient
 from sim.world.context import Context
 from sim.world.disk import fresh_disk
 from sim.world.http import Application
@@ -58,14 +62,41 @@ REWRITE_SECONDS: Final = (0.01, 0.3, 4.0)
 TRANSFER_SECONDS_MAX: Final = 2.0
 
 
+def peer_url(number: int) -> str:
+    """An address, because the start would resolve a name."""
+    return f"http://192.0.2.{number}:2380"
+
+
+def number_of(host: str) -> int:
+    """Return the number in the host of a peer URL, or of a client URL."""
+    return int(host.removeprefix("192.0.2.").removeprefix("member-"))
+
+
+def list_members(numbers: Iterable[int]) -> str:
+    """Return the value of --initial-cluster."""
+    return ",".join(f"m{number}={peer_url(number)}" for number in numbers)
+
+
 def plan_restored(planned: NewCluster, revision: int) -> NewCluster:
     """Return the cluster with the ID of a restore. There is one backup, so only the bump can differ."""
     cluster_id = compute_cluster_id([planned.cluster_id, revision])
     return NewCluster(member_id=planned.member_id, cluster_id=cluster_id, members=planned.members)
 
 
+class StepHandler(logging.Handler):
+    """Passes on the log lines of a start: each one is a step."""
+
+    def __init__(self, on_step: Callable[[str], None]) -> None:
+        super().__init__()
+        self._on_step = on_step
+
+    def emit(self, record: logging.LogRecord) -> None:
+        reason = getattr(record, "fields", {}).get("reason", "")
+        self._on_step(f"{record.msg.removeprefix('auto-join: ')} {reason}".rstrip())
+
+
 class _SmallFile:
-    """Implements `TicketStore` and `RecordStore` with a field of the volume."""
+    """Implements `TicketStore` with a field of the volume."""
 
     def __init__(self, volume: Volume, name: str, after_write: Callable[[], None]) -> None:
         self._volume, self._name, self._after_write = volume, name, after_write
@@ -76,6 +107,16 @@ class _SmallFile:
     def save(self, content: object) -> None:
         setattr(self._volume, self._name, content)
         self._after_write()
+
+
+class _RecordFile(_SmallFile):
+    """Implements `RecordStore`, and the changes of `RecordFile`. There is no daily limit."""
+
+    def update(self, **changes: Any) -> None:
+        self.save(replace(self.load(), **changes))
+
+    def count_repair(self, now: float, **changes: Any) -> None:
+        self.update(**changes)
 
 
 class ForceRefusal:
@@ -93,31 +134,61 @@ class ForceRefusal:
 
 
 class SimulatedHost:
-    """Implements `StartHost` and `RestoredFiles` for one process. `find_process` returns a running member by its ID."""
+    """Implements `StartHost` and `RestoredFiles` for one process.
+
+    `find_process` returns a running member by its ID. `on_step` gets each line of the log.
+    """
 
     def __init__(
         self,
         context: Context,
         *,
+        number: int,
         address: int,
         config: Config,
         volume: Volume,
         wall_ns: Callable[[], int],
         rng: random.Random,
-        crash_share: float,
         find_process: Callable[[int], SimulatedProcess | None],
+        on_step: Callable[[str], None],
+        crash_share: float = 0.0,
+        clock_rate: float = 1.0,
     ) -> None:
-        self._context, self._address, self._volume = context, address, volume
+        self._context, self._number, self._address, self._volume = context, number, address, volume
         self._crash_share, self._find_process = crash_share, find_process
         self.config, self.rng, self.wall_ns = config, rng, wall_ns
         self.log = logging.Logger("start")
-        self.log.addHandler(StepHandler(partial(context.trace.add, address, "step")))
+        self.log.addHandler(StepHandler(on_step))
         self.waiter = Waiter(self.log)
         self.tickets: TicketStore = _SmallFile(volume, "tickets", self._maybe_die)
-        self.record: RecordStore = _SmallFile(volume, "repair_record", self._maybe_die)
+        self.record: RecordStore = _RecordFile(volume, "repair_record", self._maybe_die)
         self.force_refusal: ForceRefusalStore = ForceRefusal(volume)
-        self.loop = ProcessLoop(context.schedule, rate=1.0, on_killed=lambda: None)
+        self.loop = ProcessLoop(context.schedule, rate=clock_rate, on_killed=lambda: None)
         self.application: Application | None = None  # on the peer port
+        self.on_raft_call: Callable[[], None] | None = None  # of that application
+        self.on_created: Callable[[], None] = lambda: None  # `open` has written a first log
+        listed_urls = [url for name, urls in read_listed(config).items() if name != config.name for url in urls]
+        # Stands for the `RepairContext`.
+        self.repairs: Any = SimpleNamespace(
+            host=self,
+            config=config,
+            log=self.log,
+            record=self.record,
+            listed_urls=listed_urls,
+            tls=SimpleNamespace(fetch=self.ask),
+            progress=SimpleNamespace(),
+        )
+        self.self_repair = SelfRepair(self.repairs)
+
+    def start(self, on_end: Callable[[asyncio.Task[Plan]], None]) -> None:
+        """Run the driver. The process of this host ends with it, and the member runs as another one."""
+
+        def end(task: asyncio.Task[Plan]) -> None:
+            self.loop.kill()
+            self.calm_down()
+            on_end(task)
+
+        self.loop.enter(lambda: self.loop.create_task(drive_start(self)).add_done_callback(end))
 
     def _maybe_die(self) -> None:
         if self.rng.random() < self._crash_share:
@@ -136,7 +207,7 @@ class SimulatedHost:
         self, describe: Callable[[], Notice], on_raft_call: Callable[[], None] | None = None
     ) -> AbstractAsyncContextManager[None]:
         """No async generator: Python may close that before the task of a dead process, which then fails to end."""
-        self.application = build_waiting_app(describe, on_raft_call)
+        self.application, self.on_raft_call = build_waiting_app(describe, on_raft_call), on_raft_call
         stack = AsyncExitStack()
         stack.callback(setattr, self, "application", self._hang)
         return cast(AbstractAsyncContextManager[None], stack)
@@ -146,7 +217,7 @@ class SimulatedHost:
         await self.loop.create_future()
 
     def make_client(self) -> ClusterClient:
-        raise InvariantError("sim.world.auto_join has the hosts with --auto-join")
+        return VirtualClusterClient(self.ask, self._number)
 
     # -- the files
 
@@ -161,12 +232,17 @@ class SimulatedHost:
     def drop_tickets(self) -> None:
         self.tickets.save(Tickets())
 
-    def open(self, plan: Plan, identity: Identity) -> None:
+    def set_member_aside(self) -> Path:
+        self._volume.disk, self._volume.cluster, self._volume.is_log_corrupt = None, None, False
+        self._maybe_die()
+        return DATA_DIR.member / "lost"
+
+    def open(self, plan: Plan, identity: Identity) -> Plan:
         """Do what `bootstrap.recover` does with an empty directory."""
         volume, joined = self._volume, identity.existing_cluster
         self._maybe_die()
         if volume.disk is not None:
-            return
+            return plan
         if joined is None:
             volume.cluster = identity.new_cluster()
             volume.disk = fresh_disk(volume.cluster.entries(), volume.cluster.hard_state())
@@ -178,6 +254,8 @@ class SimulatedHost:
             volume.disk.remotes = joined.remotes
         volume.disk.cluster_id = volume.cluster.cluster_id
         self._context.trace.add(self._address, "files", f"of cluster {volume.disk.cluster_id:x}")
+        self.on_created()
+        return plan
 
     # -- a restore
 
@@ -209,7 +287,11 @@ class SimulatedHost:
 
     async def repair(self, facts: Facts, repair: Repair) -> Repaired:
         volume, disk = self._volume, self._volume.disk
-        if repair.step not in (RepairStep.REBUILD, RepairStep.WAIT_FOR_DONOR, RepairStep.FETCH) or disk is None:
+        if repair.step in (RepairStep.WAIT_FOR_VOTERS, RepairStep.REPLACE, RepairStep.MOVE_ASIDE):
+            repaired = await self.self_repair.carry_out(facts, repair)
+            self._context.trace.add(self._address, "repair", repair.step)
+            return repaired
+        if repair.step == RepairStep.DROP_SEGMENTS or disk is None or not volume.is_corrupt:
             raise InvariantError(f"no fault of this run needs the repair '{repair.step}': {repair.cause}")
         if repair.step == RepairStep.REBUILD:
             disk.database = Database()
@@ -236,11 +318,7 @@ class _Download(Download):
         volume: Volume,
         find_process: Callable[[int], SimulatedProcess | None],
     ) -> None:
-        config = host.config
-        urls = [url for name, urls in read_listed(config).items() if name != config.name for url in urls]
-        tls = SimpleNamespace(fetch=host.ask)
-        context = SimpleNamespace(host=host, config=config, log=host.log, listed_urls=urls, tls=tls)
-        super().__init__(as_any(context), facts, as_any(None), Inbox())
+        super().__init__(host.repairs, facts, as_any(None), Inbox())
         assert volume.disk is not None
         self._check_fits = partial(check_fits, volume.disk)
         self._loop, self._find_process = host.loop, find_process

@@ -8,7 +8,8 @@ Checks, in addition to those of Raft, which hold for each cluster ID by itself
 
 import asyncio
 import random
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
@@ -18,12 +19,12 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.embed.peer_api import build_peer_api
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.embed.start.driver import drive_start
 from etcdkit.embed.start.facts import read_listed
 from etcdkit.embed.start.restore_notice import tell_outcome
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
 from etcdkit.server.bootstrap.revision_bump import CLOCK_START_SECONDS
+from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
@@ -33,9 +34,8 @@ from sim.settings import CRASH, PARTITION, PAUSE, STALLED_LINK, TORN_WRITE, Sett
 from sim.world.clock import ProcessKilled, ProcessLoop
 from sim.world.cluster import SimulatedCluster
 from sim.world.disk import Disk
-from sim.world.host import SimulatedHost
+from sim.world.host import SimulatedHost, list_members, number_of, peer_url
 from sim.world.http import Application
-from sim.world.machine import peer_url
 from sim.world.process import SimulatedProcess
 from sim.world.volume import Volume
 
@@ -101,11 +101,12 @@ class HostCluster(SimulatedCluster):
     """See the top of the file. All hosts begin switched off, and empty."""
 
     def _found(self) -> None:
-        listed = {f"m{number}": (peer_url(number),) for number in range(1, self.settings.members + 1)}
-        self.sites = [_make_site(number, listed.keys()) for number in range(1, self.settings.members + 1)]
+        numbers = range(1, self.settings.members + 1)
+        self.sites = [_make_site(number, numbers) for number in numbers]
         self.trace.names.update({site.address: site.number for site in self.sites})
         self.crash_share = 0.0
         self.on_opened: Callable[[Site], None] = lambda site: None
+        self.on_refused: Callable[[Site], None] = lambda site: None
         self.on_written: Callable[[Site, int], None] = lambda site, revision: None
         self._histories: dict[int, SharedHistory] = {}  # by cluster ID
         self._served: dict[tuple[int, int], Volume] = {}  # by cluster ID and member ID
@@ -137,6 +138,17 @@ class HostCluster(SimulatedCluster):
         former, site.volume = site.volume, volume
         return former
 
+    def lose_entries(self, site: Site, volume: Volume) -> None:
+        """Give an empty volume, or an old copy of its own, to a host that is off, and that will keep its member ID."""
+        assert site.volume.disk is not None
+        cluster_id = site.volume.disk.cluster_id
+        self.trace.add(site.address, "wipe" if volume.disk is None else "roll back")
+        self._histories[cluster_id].forget_member(site.address)
+        self._served.pop((cluster_id, site.address), None)
+        self.mount(site, volume)
+        if volume.disk is not None:
+            volume.disk.is_rolled_back = True
+
     def break_store(self, site: Site) -> None:
         """Restart a host, which then finds its store corrupt."""
         self.switch_off([site])
@@ -145,10 +157,15 @@ class HostCluster(SimulatedCluster):
         self.switch_on([site])
 
     def run_with_faults(self, seconds: float) -> None:
+        with self.faults(CRASH_SHARE):
+            self.schedule.run_until(self.schedule.now + seconds)
+
+    @contextmanager
+    def faults(self, crash_share: float) -> Iterator[None]:
         nemesis = Nemesis(self, random.Random(self.rng.random()))
-        self.crash_share = CRASH_SHARE
+        self.crash_share = crash_share
         nemesis.start()
-        self.schedule.run_until(self.schedule.now + seconds)
+        yield
         self.crash_share = 0.0
         for site in self.sites:
             if site.starting:
@@ -181,6 +198,7 @@ class HostCluster(SimulatedCluster):
             return
         host = site.starting = SimulatedHost(
             self._context,
+            number=site.number,
             address=site.planned.member_id,
             config=site.config,
             volume=site.volume,
@@ -188,21 +206,22 @@ class HostCluster(SimulatedCluster):
             rng=random.Random(self.rng.random()),
             crash_share=self.crash_share,
             find_process=self.find,
+            on_step=partial(self.trace.add, site.planned.member_id, "step"),
         )
-        loop = host.loop
-        loop.enter(lambda: loop.create_task(drive_start(host)).add_done_callback(partial(self._on_started, site)))
+        host.start(partial(self._on_started, site, host))
 
     def _end_start(self, site: Site) -> None:
         assert site.starting is not None
         site.starting.loop.kill()
         site.starting = None
 
-    def _on_started(self, site: Site, start: asyncio.Task[None]) -> None:
-        self._end_start(site)
+    def _on_started(self, site: Site, host: SimulatedHost, start: asyncio.Task[Plan]) -> None:
+        site.starting = None
         match error := start.exception():
             case None:
                 site.refusal = ""
                 self._open(site)
+                host.self_repair.on_opened(self.processes[site.address].server, start.result())
                 return
             case ProcessKilled():
                 self.trace.add(site.address, "crash", "during the start")
@@ -211,6 +230,7 @@ class HostCluster(SimulatedCluster):
             case StartError():
                 site.refusal = str(error)
                 self.trace.add(site.address, "refuse", site.refusal[:80])
+                self.on_refused(site)
             case _:
                 raise error
         self.schedule.call_later(0.5, self._boot_later, site)
@@ -260,18 +280,18 @@ class HostCluster(SimulatedCluster):
         return self.disks[member].cluster_id if member in self.disks else 0
 
     def _find_application(self, host: str) -> tuple[int, tuple[ProcessLoop, Application] | None]:
-        site = self.sites[int(host.removeprefix("member-")) - 1]
+        site = self.sites[number_of(host) - 1]
         if site.starting and site.starting.application:
             return site.address, (site.starting.loop, site.starting.application)
         process = self.find_process(site)
         return site.address, (process.loop, process.application) if process else None
 
 
-def _make_site(number: int, names: Iterable[str]) -> Site:
+def _make_site(number: int, listed: Iterable[int]) -> Site:
     config = Config(
         name=f"m{number}",
         initial_advertise_peer_urls=(peer_url(number),),
-        initial_cluster=",".join(f"{name}={peer_url(int(name[1:]))}" for name in names),
+        initial_cluster=list_members(listed),
     )
     planned = plan_new_cluster(read_listed(config), config.name, config.cluster_token)
     return Site(number=number, config=config, planned=planned)

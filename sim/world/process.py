@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from etcdkit.base.behavior import AUTO
 from etcdkit.base.errors import EtcdError, LeaseNotFound, Stopped
-from etcdkit.base.invariant import MemberRemoved
+from etcdkit.base.invariant import EntriesLost, MemberRemoved
 from etcdkit.embed.peer_api import build_peer_api
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import Message, Snapshot
@@ -249,6 +249,8 @@ class SimulatedProcess:
     def _end(self, fatal: Any) -> None:
         if isinstance(fatal.result(), MemberRemoved):
             self.is_removed = True
+            self._on_exit(self)
+        elif isinstance(fatal.result(), EntriesLost):
             self._on_exit(self)
         elif isinstance(fatal.result(), DiskFailure):
             if self.is_stopping:  # it may be waiting for a leader transfer

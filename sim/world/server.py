@@ -7,7 +7,7 @@ from functools import partial
 from itertools import groupby
 from typing import Any, Final
 
-from etcdkit.base.invariant import MemberRemoved
+from etcdkit.base.invariant import EntriesLost, MemberRemoved
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.config import RaftConfig
 from etcdkit.raft.storage import SpilledPiece
@@ -169,5 +169,7 @@ class ObservedServer(Server):
         super().on_failure(error)
         if isinstance(error, DiskFailure):
             self.observed.give(Rare.DISK_FAILURE)
+            return
+        if isinstance(error, EntriesLost) and self.observed.disk.is_rolled_back:
             return
         self._context.schedule.fail(FailedMember(f"member {self.member_id} failed: {type(error).__name__}: {error}"))

@@ -17,11 +17,11 @@ from etcdkit.server.bootstrap.restore_record import RestoreRecord
 from etcdkit.server.bootstrap.revision_bump import make_bump_records
 from etcdkit.server.datadir.facts import RESTORE_TERM, DatabaseFacts, Facts, LogFacts, State
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.place import read_place
+from etcdkit.server.datadir.place import load_v2store, place_after
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.store_id import IdFile
 from etcdkit.state.members import Member
-from etcdkit.state.members.membership import make_v2store
+from etcdkit.state.members.membership import make_v2store, read_members
 from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision
 from etcdkit.storage.wal import WalSnapshot
@@ -40,6 +40,7 @@ class Volume:
     disk: Disk | None = None
     cluster: NewCluster | None = None  # with which the disk began
     is_corrupt: bool = False  # the store
+    is_log_corrupt: bool = False
     is_force_refused: bool = False
     tickets: Tickets = field(default_factory=Tickets)
     repair_record: RepairRecord = field(default_factory=RepairRecord)
@@ -66,9 +67,13 @@ class Volume:
     def inspect(self) -> StartFacts:
         """Return what `start.facts.read_facts` would, before the flags."""
         files = Facts(data_dir=DATA_DIR, database=DatabaseFacts(path=DATA_DIR.db), log=LogFacts())
-        files.repair.record = self.repair_record
+        files.repair.record, files.auto_join_cluster_id = self.repair_record, self.tickets.cluster_id
         facts, disk, cluster = StartFacts(files=files), self.disk, self.cluster
         if disk is None or cluster is None:
+            return facts
+        facts.tickets, facts.is_force_refused = self.tickets, self.is_force_refused
+        if self.is_log_corrupt:
+            files.log, files.database = LogFacts(state=State.CORRUPT, error="corrupt"), _read_store(disk.database)
             return facts
         files.log, files.database = _read_log(disk, cluster), _read_store(disk.database)
         start = files.log.snapshot.index
@@ -77,8 +82,8 @@ class Volume:
         if self.is_corrupt:
             files.database = DatabaseFacts(path=DATA_DIR.db, state=State.CORRUPT, store_id=STORE_ID, error="corrupt")
             files.repair.rebuild_index = None if disk.snapshots or disk.received else 0
-        files.repair.place = read_place(files)
-        facts.tickets, facts.is_force_refused = self.tickets, self.is_force_refused
+        members = read_members(load_v2store(files.log))
+        files.repair.place = place_after(files.log, members, files.log.entries.conf_changes())
         if files.log.is_just_restored and files.database.is_intact:
             facts.restored_members = cluster.members
             if self.restore_record and self.restore_record.describes(files):

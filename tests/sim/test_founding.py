@@ -64,7 +64,7 @@ def test_no_member_starts_without_its_volume():
 @pytest.mark.parametrize(("name", "bug", "fault"), BUGS, ids=[bug.__name__ for _, bug, _ in BUGS])
 def test_a_planted_bug_is_found(monkeypatch, name, bug, fault):
     monkeypatch.setattr(founder_rules if hasattr(founder_rules, name) else Founder, name, bug)
-    monkeypatch.setattr("sim.runs.founding.HEALING_SECONDS", 30.0)
+    monkeypatch.setattr("sim.world.hosts.HEALING_SECONDS", 30.0)
 
     def search():
         for seed in range(2, 10 * SEEDS_MAX, 10):

@@ -11,7 +11,7 @@ from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.self_repair.losses import advise_replacement
 from etcdkit.embed.self_repair.survey import STATUS_PATH, RepairSurvey
 from etcdkit.embed.start.states import Notice, PeerState
-from etcdkit.embed.start.tickets import TicketFile, Tickets
+from etcdkit.embed.start.tickets import Tickets
 from etcdkit.embed.start.waiter import MustWait
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.datadir.act import check_unchanged
@@ -45,22 +45,21 @@ class _UnsavedTickets:
 
 async def take_new_id(context: RepairContext, facts: Facts, repair: Repair) -> Identity:
     """Replace the member as --auto-join replaces an empty one."""
-    config, file = context.config, TicketFile(facts.data_dir.member)
     log_warn(context.log, "self-repair: taking a new member ID", error=repair.cause)
     unsaved = _UnsavedTickets(Tickets())
     with extending_start(), facts.data_dir.lock():
         # It never bootstraps a cluster: a bug can make the WALs of all members look corrupt.
-        joining = replace(config, initial_cluster_state="existing")
+        joining = replace(context.config, initial_cluster_state="existing")
         identity = await find_place(context.host, joining, unsaved)
         check_unchanged(facts, with_log=True)
         context.record.count_repair(time.time(), is_replaced=True)
         move_replaced_member(context)
-    file.save(unsaved.tickets)
+    context.host.tickets.save(unsaved.tickets)
     return identity
 
 
 def move_replaced_member(context: RepairContext) -> None:
-    aside = files.set_member_aside(context.data_dir)
+    aside = context.host.set_member_aside()
     context.record.update(is_replaced=False, lost_id=0)
     log_warn(context.log, "self-repair: moved the files of the old member ID aside", path=str(aside))
 

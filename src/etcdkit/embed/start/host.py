@@ -8,6 +8,7 @@ import random
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Protocol
 
 from etcdkit.base.invariant import StorageError
@@ -91,6 +92,9 @@ class StartHost[OpenedT](Protocol):
         """Look again: a volume may be mounted while the member waits."""
 
     def drop_tickets(self) -> None: ...
+
+    def set_member_aside(self) -> Path:
+        """Move away the log, the store and the snapshots, and return where to."""
 
     async def repair(self, facts: Facts, repair: Repair) -> Repaired:
         """Carry out one step of a self-repair."""

@@ -6,6 +6,7 @@ import random
 import time
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
+from pathlib import Path
 
 from etcdkit.base.disk.files import sync_directory
 from etcdkit.base.invariant import StorageError
@@ -92,6 +93,11 @@ class RealHost:
     def drop_tickets(self) -> None:
         self._data_dir.tickets.unlink(missing_ok=True)
         sync_directory(self._data_dir.member)
+
+    def set_member_aside(self) -> Path:
+        from etcdkit.embed.self_repair.files import set_member_aside
+
+        return set_member_aside(self._data_dir)
 
     async def repair(self, facts: Facts, repair: Repair) -> Repaired:
         return await self.self_repair.carry_out(facts, repair)

@@ -7,12 +7,14 @@ from dataclasses import replace
 
 import pytest
 
+from etcdkit.base.ids import compute_member_id
 from etcdkit.embed.auto_join.newcomer import Newcomer
 from sim.faults.planted import NO_FAULTS
 from sim.trace import Trace
-from sim.world.auto_join import TWIN, AutoJoinCluster
+from sim.world.auto_join import TOKEN, TWIN, AutoJoinCluster
 from sim.world.clock import Schedule
-from sim.world.machine import VirtualClusterClient, peer_url
+from sim.world.host import list_members, peer_url
+from sim.world.http import HttpNetwork
 from tests.unit.sim.worlds import CALM
 
 
@@ -71,19 +73,15 @@ class Site:
         for number in numbers:
             machine = self.machines[number]
             self.cluster.detach(machine)
-            self.change(number, initial_cluster=listing(*numbers))
+            self.change(number, initial_cluster=list_members(numbers))
             self.cluster.switch_on(machine)
         self.wait(lambda: len(self.members()) == len(numbers) and self.are_all_started_voters())
 
     def change(self, number, **flags):
-        self.machines[number].identity = replace(self.machines[number].identity, **flags)
+        self.machines[number].config = replace(self.machines[number].config, **flags)
 
     def with_data(self):
         return [number for number, machine in self.machines.items() if machine.address in self.cluster.disks]
-
-
-def listing(*numbers):
-    return {f"m{number}": (peer_url(number),) for number in numbers}
 
 
 @pytest.fixture
@@ -108,7 +106,7 @@ def test_nothing_is_founded_until_all_listed_members_answer(make_site):
 
     site.found()
 
-    assert site.ids() == {member.id for member in site.machines[1].identity.new_cluster().members}
+    assert site.ids() == {compute_member_id([peer_url(number)], TOKEN) for number in (1, 2, 3)}
 
 
 def test_the_others_follow_a_founder_although_all_crash_just_after_its_founding(make_site):
@@ -121,7 +119,7 @@ def test_the_others_follow_a_founder_although_all_crash_just_after_its_founding(
     site.found()
 
     assert not any("learner" in step for _, step in site.steps)
-    assert all(machine.tickets.own == "" for machine in site.machines.values())
+    assert all(machine.volume.tickets.own == "" for machine in site.machines.values())
 
 
 def test_a_disk_that_changes_between_the_two_surveys_delays_the_founding(make_site):
@@ -182,6 +180,22 @@ def test_it_goes_on_after_a_crash_in_each_step(make_site, step, is_wiped):
     assert old not in site.ids()
 
 
+@pytest.mark.parametrize("step", ["taking a new member ID", "removing", "adding", "moved the files"])
+def test_a_corrupt_log_gets_a_new_id_also_after_a_crash_in_each_step(make_site, step):
+    site = make_site()
+    site.found()
+    old = site.machines[1].address
+    site.cluster.break_log(site.machines[1])
+    site.boot(1)
+    site.wait_for_step(1, step)
+    site.crash(1)
+
+    site.boot(1)
+    site.wait(site.cluster.is_complete)
+
+    assert old not in site.ids() and not site.machines[1].volume.is_log_corrupt
+
+
 def test_two_new_machines_join_one_after_the_other_although_all_start_at_once(make_site):
     """The list of the fifth contains itself, that of the fourth does not. Neither may found."""
     site = make_site(later_machines=2)
@@ -223,15 +237,15 @@ def test_a_second_process_with_the_same_name_and_url_removes_nothing(make_site):
 
 def test_a_second_process_removes_nothing_although_the_url_leads_to_it_on_its_own_machine(make_site, monkeypatch):
     """As with a host name that is in /etc/hosts."""
-    ask = VirtualClusterClient.ask
+    fetch = HttpNetwork.fetch
 
-    def ask_by_own_hosts_file(self, url, **options):
-        return ask(self, url.replace(peer_url(1), peer_url(TWIN)) if self._machine.number == TWIN else url, **options)
+    def fetch_by_own_hosts_file(self, sender, loop, url, **options):
+        return fetch(self, sender, loop, url.replace(peer_url(1), peer_url(TWIN)) if sender == TWIN else url, **options)
 
     site = make_site(has_twin=True)
     site.found()
     ids = site.ids()
-    monkeypatch.setattr(VirtualClusterClient, "ask", ask_by_own_hosts_file)
+    monkeypatch.setattr(HttpNetwork, "fetch", fetch_by_own_hosts_file)
 
     site.boot(TWIN)
     site.wait_for_step(TWIN, "no member calls this process")
@@ -246,8 +260,7 @@ def test_a_member_with_only_the_name_or_only_the_url_is_not_removed(make_site, n
     site.found()
     ids = site.ids()
     site.wipe(1)
-    machine = site.machines[number]
-    machine.identity = replace(machine.identity, name=name, initial_cluster={"m2": (peer_url(2),)})
+    site.change(number, name=name, initial_cluster=list_members([2]))
 
     site.boot(number)
     site.wait_for_step(number, "but not both")
@@ -273,7 +286,7 @@ def test_a_voter_that_was_added_by_hand_and_is_needed_for_the_quorum_is_told_wha
 
 def test_with_the_state_existing_nothing_is_founded(make_site):
     site = make_site()
-    site.machines[3].identity = replace(site.machines[3].identity, is_new_cluster=False)
+    site.change(3, initial_cluster_state="existing")
 
     site.boot(1, 2, 3)
     site.pass_time(10)
@@ -290,12 +303,11 @@ def test_a_late_founder_joins_as_a_new_member_if_its_place_has_changed(make_site
     late = next(number for number in (1, 2, 3) if number not in site.with_data())
     site.crash(late)
     site.wait(lambda: sum(bool(member.client_urls) for member in site.members()) == 2)
-    machine, old = site.machines[late], site.machines[late].address
+    old = site.machines[late].address
     if change == "it is removed":
         site.cluster.remove_member(site.cluster.leader(), old)
     else:
-        listed = {**machine.identity.initial_cluster, "m4": (peer_url(4),)}
-        machine.identity = replace(machine.identity, initial_cluster=listed)
+        site.change(late, initial_cluster=list_members([1, 2, 3, 4]))
     site.pass_time(1)
 
     site.boot(late)
