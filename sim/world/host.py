@@ -330,7 +330,7 @@ class _Download(Download):
 
         async def donate(source: SimulatedProcess) -> None:
             try:
-                message, export = await export_state(source.server, self._place.member_id, is_native=True)
+                message, export = await export_state(source.server, self._local.member_id, is_native=True)
             except JobError:
                 return
             with closing(export):
@@ -338,7 +338,7 @@ class _Download(Download):
                 source.server.snapshots.note_donated(message, export.size)
                 self._loop.enter(lambda: None if sent.done() else sent.set_result((message, as_any(export.job).tables)))
 
-        if process is not None and process.server.cluster_id == self._place.cluster_id and not process.is_stopping:
+        if process is not None and process.server.cluster_id == self._local.cluster_id and not process.is_stopping:
             process.loop.enter(lambda: process.server.tasks.start(donate(process)))
         try:
             async with asyncio.timeout(TRANSFER_SECONDS_MAX):

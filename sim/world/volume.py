@@ -17,7 +17,7 @@ from etcdkit.server.bootstrap.restore_record import RestoreRecord
 from etcdkit.server.bootstrap.revision_bump import make_bump_records
 from etcdkit.server.datadir.facts import RESTORE_TERM, DatabaseFacts, Facts, LogFacts, State
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.place import load_v2store, place_after
+from etcdkit.server.datadir.local_member import load_v2store, replay_changes
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.store_id import IdFile
 from etcdkit.state.members import Member
@@ -83,7 +83,7 @@ class Volume:
             files.database = DatabaseFacts(path=DATA_DIR.db, state=State.CORRUPT, store_id=STORE_ID, error="corrupt")
             files.repair.rebuild_index = None if disk.snapshots or disk.received else 0
         members = read_members(load_v2store(files.log))
-        files.repair.place = place_after(files.log, members, files.log.entries.conf_changes())
+        files.repair.local = replay_changes(files.log, members, files.log.entries.conf_changes())
         if files.log.is_just_restored and files.database.is_intact:
             facts.restored_members = cluster.members
             if self.restore_record and self.restore_record.describes(files):

@@ -23,7 +23,7 @@ BUGS = {
     "the flags give the ID": (founder_rules, "draw_cluster_id", lambda planned, _: planned.cluster_id, "histories mix"),
     "a served member founds": (founder_rules, "check_never_started", lambda *_: None, "without its volume"),
     "a forced start asks nobody": (driver, "refuse_beside_quorum", ask_nobody, "with --force-new-cluster"),
-    "an emptied member joins at once": (driver, "maybe_place_empty", lambda *_: False, "with lost entries"),
+    "an emptied member joins at once": (driver, "maybe_note_lost_log", lambda *_: False, "with lost entries"),
     "a silent voter is not awaited": (repairs, "find_awaited", lambda *_: "", "with lost entries"),
     "a rollback is not recorded": (self_repair, "record_loss", lambda *_, **__: None, "no loss of entries"),
     "its refusal is not recorded": (ForceRefusal, "save", lambda *_: None, "with --force-new-cluster"),

@@ -21,7 +21,7 @@ from etcdkit.server.datadir import repairs
 from etcdkit.server.datadir.decide import decide
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts, LogFacts, RepairFacts, State
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.peers import HistoryHash, PeerFacts, Place, Status, StoreVerdict
+from etcdkit.server.datadir.peers import HistoryHash, LocalMember, PeerFacts, Status, StoreVerdict
 from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.repairs import RepairStep
@@ -123,8 +123,8 @@ class Model:
 
     # -- the shipped decisions
 
-    def _place(self, disk):
-        return Place(cluster_id=1, member_id=disk.id, members=self._members)
+    def _local(self, disk):
+        return LocalMember(cluster_id=1, member_id=disk.id, members=self._members)
 
     def _peers(self, disk, answers):
         logs = running_logs(answers)
@@ -161,7 +161,7 @@ class Model:
             record=disk.record,
             is_suspect=disk.is_suspect,
             may_replace=self.auto_join,
-            place=self._place(disk),
+            local=self._local(disk),
             rebuild_index=0 if disk.has_history or facts.received else None,
             donors=peers,
             voters=peers,
@@ -215,7 +215,7 @@ class Model:
         if not disk.record.is_unchecked:
             return []
         history, peers = history_of(answer_of(disk)), self._peers(disk, answers)
-        verdict = peer_rules.judge(self._place(disk), disk.record.origin_id, history, peers)
+        verdict = peer_rules.judge(self._local(disk), disk.record.origin_id, history, peers)
         if verdict == StoreVerdict.CONFIRMED:
             assert disk.store == RIGHT, "a wrong store is confirmed, and the old one is deleted"
             return [with_record(disk, is_unchecked=False, origin_id=0)]

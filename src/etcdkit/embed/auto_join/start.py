@@ -22,7 +22,7 @@ from etcdkit.server.server import Server
 LIST_CHECK_SECONDS: Final = 1.0
 
 
-async def find_place(host: StartHost[object], config: Config, store: TicketStore) -> Identity:
+async def find_identity(host: StartHost[object], config: Config, store: TicketStore) -> Identity:
     """Return the identity of a member without a log, once that is safe. Raise StartError or OSError."""
     members = parse_initial_cluster(config.initial_cluster)
     # The cluster knows a member by its URLs in the list, which may have names for the advertised addresses.

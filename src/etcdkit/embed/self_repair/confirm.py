@@ -16,7 +16,7 @@ from etcdkit.base.loop.tasks import run_on_thread
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.self_repair.files import CORRUPT_NAME, delete_old_store
 from etcdkit.embed.self_repair.survey import RepairSurvey
-from etcdkit.server.datadir.peers import PeerFacts, Place, StoreVerdict, find_agreements, judge
+from etcdkit.server.datadir.peers import LocalMember, PeerFacts, StoreVerdict, find_agreements, judge
 from etcdkit.server.server import Server
 from etcdkit.server.store_trust import StoreTrust
 from etcdkit.server.upkeep.corruption_check import DataInconsistent
@@ -46,9 +46,9 @@ class Confirmation:
                 await asyncio.sleep(POLL_SECONDS)
                 continue
             members = server.membership.get_members()
-            place = Place(cluster_id=server.cluster_id, member_id=server.member_id, members=members)
-            survey = RepairSurvey(self._context, place)
-            witnesses = {peer.member.id: peer.member for peer in await survey.ask_all(place.others) if peer.is_witness}
+            local = LocalMember(cluster_id=server.cluster_id, member_id=server.member_id, members=members)
+            survey = RepairSurvey(self._context, local)
+            witnesses = {peer.member.id: peer.member for peer in await survey.ask_all(local.others) if peer.is_witness}
             if witnesses.keys() - asked:
                 due, pause = clock(), PAUSE_SECONDS_FIRST
             if clock() >= due:
@@ -77,11 +77,11 @@ class Confirmation:
         hashes = await survey.ask_hashes(witnesses, server.store.current_revision, hash_own) if witnesses else {}
         # Ask again, because a witness may have become a copy meanwhile.
         answers = {peer.member.id: peer for peer in await survey.ask_all(witnesses)}
-        peers = [answers.get(member.id) or PeerFacts(member=member) for member in survey.place.others]
+        peers = [answers.get(member.id) or PeerFacts(member=member) for member in survey.local.others]
         for peer in peers:
             peer.history = hashes.get(peer.member.id)
         own = hashes.get(server.member_id)
-        verdict = judge(survey.place, self._context.origin_id, own, peers)
+        verdict = judge(survey.local, self._context.origin_id, own, peers)
         if verdict == StoreVerdict.DIFFERS:
             text = f"the repaired store differs from that of a peer; the old one is in {self._old_files}"
             server.end(DataInconsistent(text))

@@ -34,10 +34,10 @@ PAUSE_SECONDS_MAX: Final = 60.0
 
 class Download:
     def __init__(self, context: RepairContext, facts: Facts, port: RepairPort, inbox: Inbox) -> None:
-        assert facts.repair.place is not None
+        assert facts.repair.local is not None
         self._facts = facts
-        self._place = facts.repair.place
-        self._survey = RepairSurvey(context, self._place)
+        self._local = facts.repair.local
+        self._survey = RepairSurvey(context, self._local)
         read = partial(read_contents, str(facts.data_dir.wal))
         self._check_fits = partial(check_fits, recorded=facts.log.recorded, read=read)
         self._port = port
@@ -103,7 +103,7 @@ class Download:
         snapshot = message.snapshot
         assert snapshot is not None
         try:
-            check_listed(snapshot, self._place.member_id)
+            check_listed(snapshot, self._local.member_id)
             self._check_fits(index=snapshot.index, term=snapshot.term)
         except Unusable:
             Path(self._port.world.snap_directory, snap_db_file_name(snapshot.index)).unlink(missing_ok=True)
@@ -141,6 +141,6 @@ class Download:
                 raise Unusable(peer.donor_obstacle)
             if peer.status.work_signs != work_signs:
                 work_signs, worked_at_poll = peer.status.work_signs, polls
-            is_over = peer.status.sending_to != self._place.member_id or polls - worked_at_poll > POLLS_WITHOUT_WORK_MAX
+            is_over = peer.status.sending_to != self._local.member_id or polls - worked_at_poll > POLLS_WITHOUT_WORK_MAX
             if is_over and snapshots.empty():
                 raise Unusable("its snapshot did not arrive; see the warnings before, and its log")

@@ -4,7 +4,7 @@ import time
 from dataclasses import asdict, dataclass, replace
 
 from etcdkit.base.log import log_warn
-from etcdkit.embed.auto_join.start import find_place
+from etcdkit.embed.auto_join.start import find_identity
 from etcdkit.embed.sd_notify import extending_start
 from etcdkit.embed.self_repair import files
 from etcdkit.embed.self_repair.context import RepairContext
@@ -50,7 +50,7 @@ async def take_new_id(context: RepairContext, facts: Facts, repair: Repair) -> I
     with extending_start(), facts.data_dir.lock():
         # It never bootstraps a cluster: a bug can make the WALs of all members look corrupt.
         joining = replace(context.config, initial_cluster_state="existing")
-        identity = await find_place(context.host, joining, unsaved)
+        identity = await find_identity(context.host, joining, unsaved)
         check_unchanged(facts, with_log=True)
         context.record.count_repair(time.time(), is_replaced=True)
         move_replaced_member(context)
@@ -66,13 +66,13 @@ def move_replaced_member(context: RepairContext) -> None:
 
 async def wait_for_voters(context: RepairContext, facts: Facts, repair: Repair) -> bool:
     """Return False when the table lets the member go on under its old ID, or True if other files have appeared."""
-    log, place, last_seen = context.log, facts.repair.place, facts.fingerprint
-    assert place is not None
-    advice = advise_replacement(context.config, place.member_id)
+    log, local, last_seen = context.log, facts.repair.local, facts.fingerprint
+    assert local is not None
+    advice = advise_replacement(context.config, local.member_id)
 
     async def check() -> bool:
         nonlocal last_seen
-        facts.repair.voters = await RepairSurvey(context, place).ask_voters()
+        facts.repair.voters = await RepairSurvey(context, local).ask_voters()
         before, last_seen = last_seen, facts.data_dir.fingerprint()
         if last_seen != before:
             raise MustWait("the data directory is changing")
@@ -83,7 +83,7 @@ async def wait_for_voters(context: RepairContext, facts: Facts, repair: Repair) 
         log_warn(log, f"{repair.cause}, and goes on under its old ID, which is a risk", advice=advice)
         return False
 
-    status = Status(cluster_id=place.cluster_id, member_id=place.member_id, last_index=facts.log.last_index)
+    status = Status(cluster_id=local.cluster_id, member_id=local.member_id, last_index=facts.log.last_index)
     with extending_start():
         async with context.host.answering(lambda: Notice(PeerState.STARTING, pages={STATUS_PATH: asdict(status)})):
             text = f"{repair.cause}, and waits for all voters"

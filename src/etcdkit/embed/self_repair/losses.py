@@ -11,19 +11,19 @@ from etcdkit.embed.start.facts import may_repair
 from etcdkit.embed.start.host import StartHost
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.datadir.facts import Facts
-from etcdkit.server.datadir.peers import Place
+from etcdkit.server.datadir.peers import LocalMember
 
 
-def maybe_place_empty(host: StartHost[object], facts: Facts, identity: Identity) -> bool:
+def maybe_note_lost_log(host: StartHost[object], facts: Facts, identity: Identity) -> bool:
     """Return whether the start must choose again. Only its identity shows whether an empty member has lost entries."""
     repair, joined = facts.repair, identity.existing_cluster
-    if not repair.is_on or host.config.auto_join or facts.log.is_intact or repair.place:
+    if not repair.is_on or host.config.auto_join or facts.log.is_intact or repair.local:
         return False
     if joined and any(member.id == joined.member_id and member.client_urls for member in joined.remotes):
         repair.record = host.record.load().with_loss(member_id=joined.member_id, index=1)
         host.record.save(repair.record)
     cluster = joined or identity.new_cluster()
-    repair.place = Place(cluster_id=cluster.cluster_id, member_id=cluster.member_id, members=cluster.members)
+    repair.local = LocalMember(cluster_id=cluster.cluster_id, member_id=cluster.member_id, members=cluster.members)
     return repair.record.lost_id == cluster.member_id
 
 

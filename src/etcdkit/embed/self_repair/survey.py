@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.embed.start.peers import ASK_SECONDS_MAX, ask_peer, read_through
 from etcdkit.embed.start.states import PeerAnswer, PeerState, QuorumRead
-from etcdkit.server.datadir.peers import STATUS_VERSION, HistoryHash, PeerFacts, Place, Status, are_quorum
+from etcdkit.server.datadir.peers import STATUS_VERSION, HistoryHash, LocalMember, PeerFacts, Status, are_quorum
 from etcdkit.server.membership.peer_requests import HashAnswer, PeerHashes
 from etcdkit.state.members import Member
 from etcdkit.state.mvcc.hash_kv import KvHash
@@ -38,28 +38,28 @@ class _Listed:
 
 
 class RepairSurvey:
-    def __init__(self, context: RepairContext, place: Place) -> None:
-        self.place = place
+    def __init__(self, context: RepairContext, local: LocalMember) -> None:
+        self.local = local
         self._listed_urls = context.listed_urls
         self._fetch = context.tls.fetch
         self._log = context.log
 
     async def find_others(self) -> list[Member]:
         """Return each other member that a peer lists: our own list may be old. If no peer answers, it must do."""
-        place = self.place
-        if place.is_alone:
+        local = self.local
+        if local.is_alone:
             return []
-        urls = sorted({*self._listed_urls, *(url for member in place.others for url in member.peer_urls)})
+        urls = sorted({*self._listed_urls, *(url for member in local.others for url in member.peer_urls)})
         views = await asyncio.gather(*map(self._ask_members, urls))
         found: dict[int, Member] = {}
-        for member in [member for view in views if view for member in view.members] or place.members:
+        for member in [member for view in views if view for member in view.members] or local.members:
             if member.id not in found or found[member.id].is_learner:  # a peer may not know of a promotion yet
                 found[member.id] = member
-        return [found[member_id] for member_id in sorted(found) if member_id != place.member_id]
+        return [found[member_id] for member_id in sorted(found) if member_id != local.member_id]
 
     async def _ask_members(self, url: str) -> PeerAnswer | None:
         peer = await ask_peer(url, self._fetch)
-        return peer if peer.state == PeerState.HAS_DATA and peer.cluster_id == self.place.cluster_id else None
+        return peer if peer.state == PeerState.HAS_DATA and peer.cluster_id == self.local.cluster_id else None
 
     async def ask_all(self, members: Sequence[Member]) -> list[PeerFacts]:
         return await asyncio.gather(*map(self.ask_status, members))
@@ -82,7 +82,7 @@ class RepairSurvey:
         if answer.status != 200:
             raise ValueError(f"it does not serve (HTTP status {answer.status})")
         status = parse_status(answer.body)
-        if (status.cluster_id, status.member_id) != (self.place.cluster_id, member.id):
+        if (status.cluster_id, status.member_id) != (self.local.cluster_id, member.id):
             raise ValueError(f"another member answers at {url}")
         return PeerFacts(member=member, url=url, status=status)
 
@@ -104,7 +104,7 @@ class RepairSurvey:
             _Listed(members),
             self._fetch,
             own_id=0,
-            cluster_id=self.place.cluster_id,
+            cluster_id=self.local.cluster_id,
             timeout_seconds=HASH_PATIENCE_SECONDS,
             log=self._log,
         )
@@ -121,7 +121,7 @@ class RepairSurvey:
             answers, own = await asyncio.gather(peers.ask(asked), ask_own(asked))
             found = {each.member_id: _history_of(each.answer, asked) for each in answers if each.answer}
             if own:
-                found[self.place.member_id] = _history_of(own, asked)
+                found[self.local.member_id] = _history_of(own, asked)
             best = max(found, best, key=_count_comparable)
             if len(best) == len(members) + bool(hash_own) and len(set(best.values())) == 1:
                 break

@@ -8,7 +8,7 @@ import gc
 from dataclasses import replace
 
 from etcdkit.base.log import log_warn
-from etcdkit.embed.self_repair.losses import advise_replacement, maybe_place_empty, record_loss
+from etcdkit.embed.self_repair.losses import advise_replacement, maybe_note_lost_log, record_loss
 from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
 from etcdkit.embed.start.choice import AutoJoin, CompleteRestore, Founding, Join, Opening, Refuse, Restart, choose_start
 from etcdkit.embed.start.facts import StartFacts
@@ -49,7 +49,7 @@ async def drive_start[OpenedT](host: StartHost[OpenedT]) -> OpenedT:
                     facts, identity = host.inspect(), repaired.identity
             case _:
                 identity = identity or await _find_identity(host, facts, choice)
-                if maybe_place_empty(host, facts.files, identity):
+                if maybe_note_lost_log(host, facts.files, identity):
                     continue
                 if (record := record_install(choice.plan)) != facts.files.repair.record:
                     host.record.save(record)
@@ -83,9 +83,9 @@ async def _find_identity(host: StartHost[object], facts: StartFacts, choice: Ope
         case Join():
             return await join_cluster(host, choice.plan)
         case AutoJoin():
-            from etcdkit.embed.auto_join.start import find_place
+            from etcdkit.embed.auto_join.start import find_identity
 
-            return await find_place(host, host.config, host.tickets)
+            return await find_identity(host, host.config, host.tickets)
         case Founding():
             try:
                 return await found_cluster(host, choice.plan)

@@ -21,8 +21,8 @@ from etcdkit.embed.start.host import StartHost
 from etcdkit.embed.start.peers import ask_member, read_through
 from etcdkit.embed.start.states import Notice, PeerAnswer, PeerState, QuorumRead
 from etcdkit.server.datadir.facts import Facts
-from etcdkit.server.datadir.peers import Place
-from etcdkit.server.datadir.place import read_place
+from etcdkit.server.datadir.local_member import read_local_member
+from etcdkit.server.datadir.peers import LocalMember
 
 # For all questions after the first round. Peers dial a missing member ten times a second.
 DECIDE_SECONDS_MAX: Final = 3.0
@@ -30,20 +30,20 @@ DECIDE_SECONDS_MAX: Final = 3.0
 
 async def refuse_beside_quorum(host: StartHost[object], facts: Facts) -> None:
     """Return if the member may drop its peers. Raise StartError or StorageError."""
-    place = read_place(facts)
-    if not place.others:
+    local = read_local_member(facts)
+    if not local.others:
         return
     called = asyncio.Event()
     async with host.answering(lambda: Notice(PeerState.STARTING), called.set):
-        answers = await asyncio.gather(*(ask_member(member, host.ask) for member in place.members))
+        answers = await asyncio.gather(*(ask_member(member, host.ask) for member in local.members))
         running = {
             member.id: peer
-            for member, peer in zip(place.members, answers, strict=True)
-            if peer.state == PeerState.HAS_DATA and peer.cluster_id == place.cluster_id
+            for member, peer in zip(local.members, answers, strict=True)
+            if peer.state == PeerState.HAS_DATA and peer.cluster_id == local.cluster_id
         }
-        if place.member_id in running:
+        if local.member_id in running:
             return
-        witness = await _find_witness(host, place, running, called)
+        witness = await _find_witness(host, local, running, called)
     if witness:
         cause = f"its peers have a quorum, and {witness} lists this member"
         host.force_refusal.save(cause)
@@ -51,13 +51,13 @@ async def refuse_beside_quorum(host: StartHost[object], facts: Facts) -> None:
 
 
 async def _find_witness(
-    host: StartHost[object], place: Place, running: dict[int, PeerAnswer], called: asyncio.Event
+    host: StartHost[object], local: LocalMember, running: dict[int, PeerAnswer], called: asyncio.Event
 ) -> str:
     """Return the URL of a peer that has a quorum and lists this process, or nothing."""
     own_urls = {*host.config.initial_advertise_peer_urls, *host.config.listen_peer_urls}
 
     async def examine(peer: PeerAnswer) -> str:
-        listed = peer.find_member(place.member_id)
+        listed = peer.find_member(local.member_id)
         with suppress(TimeoutError):
             async with asyncio.timeout(DECIDE_SECONDS_MAX):
                 if listed and await _has_quorum(host, peer, running):

@@ -8,7 +8,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.protection import find_obstacle_to_peers
 from etcdkit.embed.start.facts import StartFacts, read_listed
-from etcdkit.server.datadir.place import read_place
+from etcdkit.server.datadir.local_member import read_local_member
 
 
 def find_refusal_of_peers(facts: StartFacts, config: Config) -> StartError | None:
@@ -21,6 +21,6 @@ def _has_peers(facts: StartFacts, config: Config) -> bool:
         if config.force_new_cluster:
             return False
         # Neither the log of a restore without --initial-cluster nor that of an interrupted first start has the members.
-        if not facts.has_placeholder and (place := read_place(facts.files)).members:
-            return bool(place.others)
+        if not facts.has_placeholder and (local := read_local_member(facts.files)).members:
+            return bool(local.others)
     return config.is_discovered or bool(read_listed(config).keys() - {config.name})

@@ -11,7 +11,7 @@ from etcdkit.pb.raft_pb2 import ConfChange
 from etcdkit.pb.raft_values import HardState, Snapshot
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.server.datadir.layout import DataDir, Fingerprint
-from etcdkit.server.datadir.peers import PeerFacts, Place
+from etcdkit.server.datadir.peers import LocalMember, PeerFacts
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.store_id import IdFile
 from etcdkit.state.members.roster import Roster, read_roster
@@ -147,7 +147,7 @@ class RepairFacts:
     may_replace: bool = False  # by --auto-join
     is_store_new: bool = False  # this start has repaired it
     # These are read only if there is a sign of a fault.
-    place: Place | None = None
+    local: LocalMember | None = None
     snapshot_roster: Roster = Roster()
     may_lack_volume: bool = False
     rebuild_index: int | None = None  # the snapshot after which the log can rebuild the store: 0 for none

@@ -7,8 +7,8 @@ from etcdkit.base.disk.presence import exists
 from etcdkit.base.invariant import LogRefused
 from etcdkit.server.datadir.decide import decide_by_files
 from etcdkit.server.datadir.facts import Facts, State
+from etcdkit.server.datadir.local_member import load_v2store, replay_changes
 from etcdkit.server.datadir.logged_versions import find_versions
-from etcdkit.server.datadir.place import load_v2store, place_after
 from etcdkit.server.datadir.plan import Plan
 from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.state.members.membership import read_members, read_removed_ids
@@ -29,7 +29,7 @@ def read_repair_facts(facts: Facts, without_store: Facts) -> None:
     v2store = load_v2store(log)
     members = read_members(v2store)
     repair.snapshot_roster = make_roster(log.snapshot.index, members, read_removed_ids(v2store))
-    repair.place = place_after(log, members, log.entries.conf_changes())
+    repair.local = replay_changes(log, members, log.entries.conf_changes())
     if database.state == State.ABSENT:
         repair.may_lack_volume |= not facts.snap_files
     repair.rebuild_index = _find_rebuild_index(without_store)

@@ -22,8 +22,8 @@ UNCONFIRMED: Final = "its store is an unconfirmed copy; its log says how to acce
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Place:
-    """A member's place in its cluster, as far as its log or its flags show it."""
+class LocalMember:
+    """This member's IDs, and the members of its cluster, as far as its log or its flags show them."""
 
     cluster_id: int
     member_id: int
@@ -117,13 +117,13 @@ def find_agreements(history: HistoryHash | None, peers: Sequence[PeerFacts]) -> 
     }
 
 
-def judge(place: Place, origin_id: int, history: HistoryHash | None, peers: Sequence[PeerFacts]) -> StoreVerdict:
+def judge(local: LocalMember, origin_id: int, history: HistoryHash | None, peers: Sequence[PeerFacts]) -> StoreVerdict:
     """Judge a store that this member has, or would get, from `origin_id`. `peers` are all other members.
 
     Checksums prove that a store is as it was written, not that it is right. A store and its origin have one vote.
     Half of the voters must agree, so that a diverged minority confirms nothing.
     """
-    voter_count = sum(not peer.member.is_learner for peer in peers) + (not place.is_learner)
+    voter_count = sum(not peer.member.is_learner for peer in peers) + (not local.is_learner)
     votes = {origin_id: True} if origin_id else {}
     votes.update(find_agreements(history, peers))
     equal = sum(votes.values())
@@ -131,7 +131,7 @@ def judge(place: Place, origin_id: int, history: HistoryHash | None, peers: Sequ
     if equal > different:
         return StoreVerdict.CONFIRMED if equal >= 2 and 2 * equal >= voter_count else StoreVerdict.UNCONFIRMED
     # Nor does a minority bar the member's own history: the next repair would replace that by a copy of theirs.
-    is_own_against_minority = origin_id == place.member_id and 2 * different < voter_count
+    is_own_against_minority = origin_id == local.member_id and 2 * different < voter_count
     return StoreVerdict.DIFFERS if different and not is_own_against_minority else StoreVerdict.UNCONFIRMED
 
 
@@ -141,7 +141,7 @@ def are_quorum(peers: Sequence[PeerFacts]) -> bool:
     return 2 * sum(peer.is_running for peer in voters) > len(voters) + 1
 
 
-def find_awaited(place: Place, peers: Sequence[PeerFacts]) -> str:
+def find_awaited(local: LocalMember, peers: Sequence[PeerFacts]) -> str:
     """Return what a member that has lost log entries must wait for; nothing if it may take part in Raft again.
 
     It may have been one of the quorum that has a write. With its vote, a peer that lacks the write could become leader.
@@ -154,7 +154,7 @@ def find_awaited(place: Place, peers: Sequence[PeerFacts]) -> str:
     This narrows the risk, and does not end it: the member has also forgotten its vote, and entries that are not
     committed yet. Only a new ID is safe.
     """
-    if not peers and not place.members:
+    if not peers and not local.members:
         return "no member of --initial-cluster answers"
     voters = [peer for peer in peers if not peer.member.is_learner]
     for peer in voters:

@@ -102,17 +102,17 @@ def _suspect_store(facts: Facts) -> Repair | None:
 
 
 def _new_store(facts: Facts, refusal: StartRefusal) -> Repair | StartRefusal:
-    repair, place = facts.repair, facts.repair.place
-    if not facts.log.is_intact or place is None:
+    repair, local = facts.repair, facts.repair.local
+    if not facts.log.is_intact or local is None:
         return refusal
     if obstacle := _find_store_obstacle(facts):
         return refusal.with_obstacle(obstacle)
     reason, cause = refusal.reason, refusal.cause.rstrip(". ")
-    if repair.donors is None and not place.is_alone:
+    if repair.donors is None and not local.is_alone:
         return _wait_for_donor(facts, reason, cause, _NOT_ASKED)
     peers = repair.donors or []
     best = {
-        judge(place, peer.member.id, peer.history, peers): peer
+        judge(local, peer.member.id, peer.history, peers): peer
         for peer in sorted(peers, key=_rank)
         if not peer.donor_obstacle
     }
@@ -180,19 +180,19 @@ def _corrupt_log(facts: Facts, refusal: StartRefusal) -> Repair | StartRefusal:
 
 
 def _is_log_short(facts: Facts) -> bool:
-    log, place = facts.log, facts.repair.place
-    member_id = place.member_id if place else log.member_id
+    log, local = facts.log, facts.repair.local
+    member_id = local.member_id if local else log.member_id
     return member_id != 0 and facts.repair.record.is_log_short(member_id=member_id, last_index=log.last_index)
 
 
 def _lost_entries(facts: Facts) -> Repair | None:
     repair = facts.repair
-    if repair.place is None or not _is_log_short(facts):
+    if repair.local is None or not _is_log_short(facts):
         return None
     # If members are restored one by one, the old leader calls them. A new ID would undo their restore.
     if repair.may_replace and not repair.obstacle and not facts.log.is_just_restored:
         return Repair(RepairStep.REPLACE, Reason.ENTRIES_LOST, _LOST)
-    awaited = _NOT_ASKED if repair.voters is None else find_awaited(repair.place, repair.voters)
+    awaited = _NOT_ASKED if repair.voters is None else find_awaited(repair.local, repair.voters)
     if not awaited:
         return None
     way_out = "To accept the risk of lost writes, start this member once with --feature-gates=SelfRepair=false"

@@ -16,7 +16,7 @@ from etcdkit.embed.self_repair.rules import Unusable
 from etcdkit.embed.self_repair.survey import HASH_PATIENCE_SECONDS, RepairSurvey, parse_status
 from etcdkit.embed.start.waiter import Waiter
 from etcdkit.pb.raft_values import Message
-from etcdkit.server.datadir.peers import Place, Status
+from etcdkit.server.datadir.peers import LocalMember, Status
 from etcdkit.server.membership.peer_requests import HASH_STEPS_PATH
 from etcdkit.state.members import Member
 from etcdkit.state.mvcc.hash_kv import KvHash
@@ -27,7 +27,7 @@ from tests.unit.embed.peer_port import open_peer_port
 from tests.unit.virtual_time import run_virtually
 
 OWN, PEER = Member(id=1, peer_urls=("http://own",)), Member(id=2, peer_urls=("http://peer",))
-PLACE = Place(cluster_id=7, member_id=OWN.id, members=[OWN, PEER])
+LOCAL = LocalMember(cluster_id=7, member_id=OWN.id, members=[OWN, PEER])
 HOUR = 3600
 
 
@@ -72,7 +72,7 @@ def test_slow_hashes_are_awaited_and_run_at_the_same_time():
         await asyncio.sleep(HOUR)
         return KvHash(hash=9, hash_revision=revision, compact_revision=3, revision=5)
 
-    hashes, seconds = run_virtually(RepairSurvey(SlowPeer().context, PLACE).ask_hashes([PEER], 5, hash_own))
+    hashes, seconds = run_virtually(RepairSurvey(SlowPeer().context, LOCAL).ask_hashes([PEER], 5, hash_own))
 
     assert hashes == {OWN.id: ((3, 5), 9), PEER.id: ((3, 5), 9)} and seconds == pytest.approx(HOUR)
 
@@ -81,7 +81,7 @@ def test_slow_hashes_are_awaited_and_run_at_the_same_time():
 def test_a_hash_without_progress_is_given_up(fault):
     peer = SlowPeer(**fault)
 
-    hashes, seconds = run_virtually(RepairSurvey(peer.context, PLACE).ask_hashes([PEER], 5))
+    hashes, seconds = run_virtually(RepairSurvey(peer.context, LOCAL).ask_hashes([PEER], 5))
 
     attempts_seconds = seconds - fault.get("hangs_at", 0)
     assert not hashes and not peer.open_hashes
@@ -97,7 +97,7 @@ def polls_max(monkeypatch):
 async def wait_for_snapshot(donor):
     """The snapshot arrives after 100 s."""
     facts = SimpleNamespace(
-        repair=SimpleNamespace(place=PLACE), data_dir=SimpleNamespace(wal=""), log=SimpleNamespace(recorded=[])
+        repair=SimpleNamespace(local=LOCAL), data_dir=SimpleNamespace(wal=""), log=SimpleNamespace(recorded=[])
     )
     inbox, port = Inbox(), SimpleNamespace(upload=None, reception=SimpleNamespace(snapshot_count=0))
     asyncio.get_running_loop().call_later(100.5, inbox.snapshots.put_nowait, Message(0))

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from etcdkit.embed.self_repair.survey import parse_status
-from etcdkit.server.datadir.peers import HistoryHash, PeerFacts, Place, Status, StoreVerdict, judge
+from etcdkit.server.datadir.peers import HistoryHash, LocalMember, PeerFacts, Status, StoreVerdict, judge
 from etcdkit.state.members import Member
 
 DONOR, UNKNOWN, OWN = 1, 0, 9
@@ -39,7 +39,7 @@ def test_the_verdict(origin, voters, equal, different, verdict):
     members = [Member(id=each, peer_urls=()) for each in (OWN, *range(1, voters))]
     peers = [PeerFacts(member=each, lacks_self_repair=True, history=hashes.get(each.id)) for each in members[1:]]
 
-    assert judge(Place(cluster_id=1, member_id=OWN, members=members), origin, HASH, peers) == verdict
+    assert judge(LocalMember(cluster_id=1, member_id=OWN, members=members), origin, HASH, peers) == verdict
 
 
 def test_the_status_of_other_releases():

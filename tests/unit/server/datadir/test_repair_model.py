@@ -40,7 +40,7 @@ def test_two_diverged_members_of_five_confirm_nothing():
 
 def test_it_finds_a_donor_that_is_the_witness_of_its_copy(monkeypatch):
     judge = peers.judge
-    monkeypatch.setattr(peers, "judge", lambda place, origin_id, *rest: judge(place, place.member_id, *rest))
+    monkeypatch.setattr(peers, "judge", lambda local, origin_id, *rest: judge(local, local.member_id, *rest))
 
     with pytest.raises(AssertionError, match="a wrong store is confirmed"):
         Model(3).explore([first_state(["intact", "diverged", "corrupt"])])
@@ -54,7 +54,7 @@ def test_it_finds_a_marker_that_names_only_the_member(monkeypatch):
 
 
 def test_it_finds_a_member_that_does_not_wait_for_the_voters(monkeypatch):
-    monkeypatch.setattr(repairs, "find_awaited", lambda place, voters: "")
+    monkeypatch.setattr(repairs, "find_awaited", lambda local, voters: "")
 
     with pytest.raises(AssertionError, match="lacks the acknowledged write"):
         Model(3).explore([first_state(["intact", "lagging", "emptied"])])

@@ -6,15 +6,15 @@ from contextlib import suppress
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.datadir.facts import RESTORE_TERM, Facts, LogFacts
-from etcdkit.server.datadir.peers import Place
+from etcdkit.server.datadir.peers import LocalMember
 from etcdkit.state.members import Member
 from etcdkit.state.members.member import is_promotion
 from etcdkit.state.members.membership import read_members
 from etcdkit.state.v2store import V2Store
 
 
-def read_place(facts: Facts) -> Place:
-    """Return the place that an intact log shows, without the additions that the store knows to be refused."""
+def read_local_member(facts: Facts) -> LocalMember:
+    """Return what an intact log shows, without the additions that the store knows to be refused."""
     log, database = facts.log, facts.database
 
     def was_refused(entry: Entry) -> bool:
@@ -24,7 +24,7 @@ def read_place(facts: Facts) -> Place:
         return is_applied and not is_removal and change.node_id not in database.member_ids
 
     changes = [entry for entry in log.entries.conf_changes() if not was_refused(entry)]
-    return place_after(log, read_members(load_v2store(log)), changes)
+    return replay_changes(log, read_members(load_v2store(log)), changes)
 
 
 def load_v2store(log: LogFacts) -> V2Store:
@@ -34,7 +34,7 @@ def load_v2store(log: LogFacts) -> V2Store:
     return v2store
 
 
-def place_after(log: LogFacts, of_snapshot: list[Member], changes: Iterable[Entry]) -> Place:
+def replay_changes(log: LogFacts, of_snapshot: list[Member], changes: Iterable[Entry]) -> LocalMember:
     """Each change counts, even if it was refused or never committed."""
     members = {member.id: member for member in of_snapshot}
     for change in [raft_pb2.ConfChange.FromString(each.data) for each in changes]:
@@ -47,4 +47,4 @@ def place_after(log: LogFacts, of_snapshot: list[Member], changes: Iterable[Entr
                 members.setdefault(change.node_id, Member.from_json(change.context))
             else:
                 members[change.node_id] = Member.from_json(change.context)
-    return Place(cluster_id=log.cluster_id, member_id=log.member_id, members=list(members.values()))
+    return LocalMember(cluster_id=log.cluster_id, member_id=log.member_id, members=list(members.values()))
