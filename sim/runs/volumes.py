@@ -82,9 +82,15 @@ class VolumeFaults:
 
     def lose_log(self) -> None:
         """All hosts lose power. One comes back empty, and with the state `existing`."""
-        lost, silent = self._rng.sample(self._sites, 2)
-        self._cluster.switch_off(self._sites)
-        self._cluster.lose_entries(lost, Volume())
+        cluster, (lost, silent) = self._cluster, self._rng.sample(self._sites, 2)
+        cluster.schedule.run_until(cluster.schedule.now + 1.0)  # for the stores' commits
+        cluster.switch_off(self._sites)
+        if not all(lost.address in site.volume.list_served() for site in self._sites):
+            # The power cut has taken the only sign that it has run, so a loss could not be noticed.
+            self._restart(self._sites)
+            self._wait_serving(self._sites)
+            return
+        cluster.lose_entries(lost, Volume())
         lost.config = replace(lost.config, initial_cluster_state="existing")
         self._hold_back(lost, silent)
 
@@ -105,8 +111,10 @@ class VolumeFaults:
         cluster.switch_off([lost])
         cluster.lose_entries(lost, old)
         cluster.switch_on([lost])
+        # A snapshot that is on its way can also heal it before the next heartbeat.
         cluster.wait_until(
-            lambda: bool(old.repair_record.lost_id) or cluster.leader() is not leader, "no loss of entries is recorded"
+            lambda: bool(old.repair_record.lost_id) or cluster.leader() is not leader or cluster.does_serve(lost),
+            "no loss of entries is recorded",
         )
         if old.repair_record.lost_id:
             cluster.switch_off([silent])
