@@ -13,6 +13,7 @@ import json
 from base64 import b64encode
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 from google.protobuf.empty_pb2 import Empty
@@ -22,10 +23,7 @@ from google.protobuf.unknown_fields import UnknownFieldSet
 try:
     from etcdkit.client.keys.manifest_yaml import format_manifest
 except ModuleNotFoundError:  # Only the extra `server` installs PyYAML, and `etcdctl dashboard` works without it.
-
-    def format_manifest(content: dict[str, Any]) -> str:
-        """kubectl reads JSON, too."""
-        return json.dumps(content, indent=2, ensure_ascii=False)
+    format_manifest = partial(json.dumps, indent=2, ensure_ascii=False)  # kubectl reads JSON, too
 
 
 MAGIC: Final = b"k8s\0"
