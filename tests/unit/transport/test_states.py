@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdkit.transport.http2.pure.server import states
+from etcdkit.transport.http2 import states
 from etcdkit.transport.http2.pure.server.endpoint import ServerEndpoint
 from etcdkit.transport.http2.pure.server.methods import PureStreamMethod, PureUnaryMethod
 from etcdkit.transport.http2.pure.server.session import ServerSession

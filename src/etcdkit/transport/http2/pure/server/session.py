@@ -17,15 +17,14 @@ from h2.settings import SettingCodes
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.host import socket_options
 from etcdkit.transport.gil import yield_to_threads
-from etcdkit.transport.http2 import limits
+from etcdkit.transport.http2 import limits, states
 from etcdkit.transport.http2.conduct import NEVER, Conduct, goaway_debug
 from etcdkit.transport.http2.outcome import CONNECTION_LOST
 from etcdkit.transport.http2.pure import frames
-from etcdkit.transport.http2.pure.server import states
 from etcdkit.transport.http2.pure.server.connection import ServerConnection
 from etcdkit.transport.http2.pure.server.request import Fields, are_valid_trailers, read_request
-from etcdkit.transport.http2.pure.server.states import change
 from etcdkit.transport.http2.pure.server.stream import ServerStream
+from etcdkit.transport.http2.states import change
 from etcdkit.transport.http2.texts import peer_name
 
 if TYPE_CHECKING:

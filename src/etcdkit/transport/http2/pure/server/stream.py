@@ -16,12 +16,11 @@ from h2.errors import ErrorCodes
 from etcdkit.base.errors import CANCELED, DEADLINE_EXCEEDED, UNKNOWN
 from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.flow.sizes import CALL_BYTES, PROGRESS_BYTES, REQUEST_COPIES
-from etcdkit.transport.http2 import limits, outcome
-from etcdkit.transport.http2.pure.server import states
+from etcdkit.transport.http2 import limits, outcome, states
 from etcdkit.transport.http2.pure.server.buffers import ReceivedBytes, UnsentBytes
 from etcdkit.transport.http2.pure.server.methods import PureStreamMethod
-from etcdkit.transport.http2.pure.server.states import change
 from etcdkit.transport.http2.pure.stream import PREFIX
+from etcdkit.transport.http2.states import change
 from etcdkit.transport.http2.texts import percent_encode
 
 if TYPE_CHECKING:
