@@ -96,7 +96,6 @@ cdef class Stream:
     cdef readonly bytes message
     cdef bint compressed                   # of the message being received, later of the unary `message`
     cdef readonly bint streaming
-    cdef bint ignoring                     # further data is ignored: refused, answered, or a unary message is complete
     cdef uint8_t prefix_in[5]
     cdef uint8_t hides_update              # its next WINDOW_UPDATE is not sent: see `tolerate_late_frame`
     cdef int prefix_have
@@ -107,9 +106,7 @@ cdef class Stream:
     cdef object claim                      # for the message being received, and a unary request until its answer
     cdef list inbox                        # whole messages (bytes, compressed) of a streaming call not yet delivered
     cdef bint has_window                   # for the whole message being received
-    cdef bint reading_paused
-    cdef bint end_pending                  # on_end must be called as soon as the inbox is empty
-    cdef bint remote_ended                 # END_STREAM was received
+    cdef bint reading_paused               # the inbox is not delivered; in any state, because it may outlive the stream
     # Outgoing messages.
     cdef uint8_t prefix_out[5]
     cdef int prefix_left
@@ -120,20 +117,16 @@ cdef class Stream:
     cdef uint64_t sent_bytes
     cdef object outbox                     # deque of messages behind `chunk`
     cdef readonly size_t queued_bytes      # all message bytes not yet given to nghttp2
-    cdef bint deferred, finishing, started, above_mark
+    cdef bint deferred, above_mark
     cdef bint head_sent                    # the response's HEADERS have left
     cdef bytes trailer_status, trailer_message
     # Life cycle.
     cdef uint32_t events
-    cdef readonly bint answered            # the final status is decided; Invariant: never reset to False
-    cdef readonly bint closed              # answers are dropped
-    cdef readonly bint expired
+    cdef uint8_t stream_state, input_state, output_state, handler_state   # see `states.py`
+    cdef readonly bint expired             # of a client's call: its deadline has ended it
     cdef readonly bint unprocessed         # of a client's closed call: the server cannot have processed it
-    cdef bint gone                         # nghttp2 has closed the stream
-    cdef bint slot                         # counted in session.running
     cdef public bint may_stall             # as `Method.may_stall`, for a request that is not gRPC
     cdef bint is_shed                      # reset to free memory, which is not the peer's fault
-    cdef bint close_told, close_owed
     cdef readonly uint32_t error
     cdef readonly int refusal
     cdef readonly uint32_t refused_value
@@ -163,7 +156,8 @@ cdef class Stream:
     cdef size_t count_held(self, pool)
     cpdef shed(self)
     cdef int refuse(self, int reason, uint32_t value) except -1
-    cdef void release_slot(self)
+    cdef void start_running(self)
+    cdef void stop_running(self)
     cdef void raise_event(self, uint32_t event)
     cdef size_t take_out(self, uint8_t *buffer, size_t room)
     cdef void next_chunk(self)
@@ -173,6 +167,7 @@ cdef class Stream:
     cdef int submit_head(self) except -1
     cdef int submit_trailers(self) except -1
     cdef int trailers_only(self) except -1
+    cdef impose_end(self, int code, str text)
     cdef void wake(self)
     cdef object inflated(self, bytes message, bint compressed)
     cdef object deflated(self, object message)
@@ -202,13 +197,11 @@ cdef class Session:
     cdef PyObject *current                 # cache of the last stream looked up
     cdef int32_t current_id
     cdef list events                       # streams with Stream.events != 0
-    cdef bint dispatching, in_callbacks
-    # Reasons to pause reading: too many control frames are unsent, or events wait for the loop's next turn.
-    # Invariant: the transport reads <=> neither of them.
-    cdef bint unsent, turn_is_over
+    cdef uint8_t life, turn, keepalive     # see `states.py`
+    cdef bint is_clogged                   # too many frames are unsent; Invariant: reading is paused <=> this, or TURN_OVER
     cdef double last_turn_seconds          # the length of its turns when the connection was lost
     cdef list lost_calls                   # those that were open then, until they are freed
-    cdef bytes rest                        # the unparsed part of the last read; Invariant: not None => turn_is_over
+    cdef bytes rest                        # the unparsed part of the last read; Invariant: not None => TURN_OVER
     # Memory.
     cdef readonly size_t held_bytes, queued_bytes   # Invariant: the sums over this session's streams
     cdef readonly object accounts          # None: there is no budget
@@ -222,17 +215,12 @@ cdef class Session:
     cdef bint dirty, writable
     cdef size_t sent_bytes                 # since the last wait for a turn
     cdef bint flush_is_due                 # waiting for the next turn; Invariant: sent_bytes < SENT_BYTES_MAX, or this
-    cdef readonly bint draining            # a GOAWAY was sent or received: no new calls
     cdef int32_t last_stream_id            # of a client: later streams were not sent, or a GOAWAY has excluded them
-    cdef bint doomed                       # being terminated for misbehaviour: nothing more is read
-    cdef bint parted                       # the GOAWAY of a doomed connection was sent: nothing follows it
-    cdef bint closing
     cdef readonly bint settings_received
     cdef bint in_headers
     cdef readonly str last_error
     # Clocks and counters.
-    cdef uint64_t reads, data_frames       # counters; the sweep notes the time when one has changed
-    cdef uint64_t swept_reads
+    cdef uint64_t data_frames              # sent
     cdef double made_at, last_read, headers_at, ping_sent_at, closing_at
     cdef readonly object conduct
     cdef bint is_suspect                   # a copy of `conduct.is_suspect`, which each turn needs
@@ -269,8 +257,6 @@ cdef class Session:
     cdef open_call(self, Stream call)
     cdef deliver_messages(self, Stream call)
     cdef maybe_pause_reading(self)
-    cdef pause_for(self, bint *reason)
-    cdef resume_for(self, bint *reason)
     cdef double turn_seconds(self)
     cdef end_turn(self)
     cdef flush_later(self)

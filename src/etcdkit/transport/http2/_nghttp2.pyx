@@ -10,6 +10,7 @@ Rules
     connection (`Endpoint.flush`, scheduled by the first answer, or called by the code that has completed the batch).
   * No frames are taken from nghttp2 while the asyncio transport is paused: its queue stays empty and back-pressure reaches
     `write()`: transport paused or window closed > read callback not called > `queued_bytes` above the mark > False.
+  * A call and a connection change their states only through `become`, which checks the table in `states.py`.
   * No peer can make this process use unlimited memory: see the memory budget below, and Endpoint's limits.
 
 A server charges its memory to a budget (`transport/flow`). It keeps reading, and returns the connection window at once, so
@@ -44,7 +45,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.flow import sizes
 from etcdkit.transport.gil import yield_to_threads
-from etcdkit.transport.http2 import limits
+from etcdkit.transport.http2 import limits, states
 from etcdkit.transport.http2.conduct import NEVER, Conduct, goaway_debug
 from etcdkit.transport.http2.texts import peer_name, percent_encode
 
@@ -207,6 +208,7 @@ cpdef double monotonic() noexcept nogil:
     return now.tv_sec + now.tv_nsec * 1e-9
 
 
+include "states.pxi"
 include "linger.pxi"
 include "meter.pxi"
 include "endpoint.pxi"

@@ -47,7 +47,7 @@ cdef int on_data(nghttp2_session *h2, uint8_t flags, int32_t stream_id, const ui
         return 0
     try:
         call.receive(data, size)
-        if call.held > CALL_BYTES and not call.closed and session.calls.maybe_shed(0):
+        if call.held > CALL_BYTES and not is_closed(call) and session.calls.maybe_shed(0):
             call.shed()
     except MemoryError:
         return ERR_CALLBACK_FAILURE
@@ -78,7 +78,8 @@ cdef int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *me) noe
         if session.window_updates > WINDOW_UPDATES_FREE:
             session.glitch(1)
     elif kind == GOAWAY:
-        session.draining = True
+        if accepts_calls(session):
+            become(&session.life, LIFE_DRAINING)
         session.last_stream_id = min(session.last_stream_id, frame.goaway.last_stream_id)
         if session.endpoint.hooks is not None:
             session.last_error = f"GOAWAY {frame.goaway.error_code}"
@@ -103,15 +104,16 @@ cdef void message_frame(Session session, const nghttp2_frame *frame) noexcept:
         if frame.hd.type == HEADERS and <int>frame.headers.cat != HCAT_REQUEST and session.endpoint.server:
             bad_request(session, call)  # trailers must end a stream
         return
-    call.remote_ended = True
+    if call.stream_state == STREAM_OPEN:
+        become(&call.stream_state, STREAM_HALF_CLOSED)
     if call.plain and call.fields_seen & FIELD_LENGTH and call.body_left:
         bad_request(session, call)
-    if call.ignoring:
+    if call.input_state != INPUT_READING:
         return
     if call.partial_need or call.prefix_have:
         call.refuse(C_TRUNCATED, 0)
     elif call.streaming:
-        call.end_pending = True
+        become(&call.input_state, INPUT_ENDING)
         call.raise_event(EVENT_MESSAGES)
     elif session.endpoint.server:
         call.refuse(C_NO_MESSAGE, 0)
@@ -120,7 +122,7 @@ cdef void message_frame(Session session, const nghttp2_frame *frame) noexcept:
 cdef void request_head(Session session, Stream call) noexcept:
     """All header fields of a request have arrived: check whether it is gRPC, find its method, start its deadline."""
     if call.bad_header:
-        call.closed = True
+        become(&call.stream_state, STREAM_RESETTING)
         return
     if call.header_list is not None and call.header_bytes <= KEPT_FIELDS_BYTES_MAX:
         session.last_fields = call.header_list
@@ -135,8 +137,8 @@ cdef void request_head(Session session, Stream call) noexcept:
         call.raise_event(EVENT_OPEN)
         return
     if not call.is_post or not call.is_grpc or call.bad_timeout or call.path is None:
-        call.ignoring = True
-        call.closed = True
+        ignore_input(call)
+        become(&call.stream_state, STREAM_RESETTING)
         nghttp2_submit_rst_stream(session.h2, 0, call.id, PROTOCOL_ERROR)
         return
     if call.method is None:
@@ -184,7 +186,7 @@ cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me
         if frame.hd.flags & FLAG_END_STREAM and session.endpoint.server:
             # A response without trailers; see below.
             call = session.find(frame.hd.stream_id)
-            if call is not None and not call.remote_ended:
+            if call is not None and call.stream_state == STREAM_OPEN:
                 nghttp2_submit_rst_stream(h2, 0, frame.hd.stream_id, NO_ERROR)
     elif frame.hd.type == HEADERS:
         session.last_stream_id = max(session.last_stream_id, frame.hd.stream_id)
@@ -196,10 +198,10 @@ cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me
                 session.responses_begun += 1
             # The response is complete before the request: tell the client not to send the rest. Any earlier, the reset would
             # overtake the HEADERS.
-            if frame.hd.flags & FLAG_END_STREAM and not call.remote_ended:
+            if frame.hd.flags & FLAG_END_STREAM and call.stream_state == STREAM_OPEN:
                 nghttp2_submit_rst_stream(h2, 0, frame.hd.stream_id, NO_ERROR)
-    elif frame.hd.type == GOAWAY:
-        session.parted = session.doomed
+    elif frame.hd.type == GOAWAY and session.life == LIFE_TERMINATING:
+        become(&session.life, LIFE_TERMINATED)
     elif frame.hd.type == RST_STREAM and session.endpoint.server and frame.rst_stream.error_code != NO_ERROR:
         # A reset that the peer caused costs it as much as one that it sent.
         call = session.find(frame.hd.stream_id)
@@ -239,12 +241,11 @@ cdef int on_frame_not_send(nghttp2_session *h2, const nghttp2_frame *frame, int 
 
 cdef void call_closed(Session session, Stream call, uint32_t error) noexcept:
     """nghttp2 has closed the stream: update the counters, tell the handler."""
-    call.gone = True
-    if call.slot:
+    become(&call.stream_state, STREAM_GONE)
+    if call.handler_state == HANDLER_RUNNING:
         session.zombies += 1
-    if not call.answered and session.endpoint.server:
+    if not is_answered(call) and session.endpoint.server:
         call.count_end(1)
-    call.closed = True
     call.error = error
     if not session.endpoint.server:
         is_incomplete = not call.streaming and call.has_output()
@@ -254,12 +255,13 @@ cdef void call_closed(Session session, Stream call, uint32_t error) noexcept:
     call.drop_output()
     call.drop_upload()
     call.count_input(-<ssize_t>call.held)
-    if not call.slot:
+    if call.handler_state != HANDLER_RUNNING:
         call.settle()
     if error or session.endpoint.server:
         # A client still gets the messages that arrived before a regular end, however late it resumes reading.
         call.inbox = None
-    if call.handler is not None or call.events & EVENT_OPEN:
+    # A handler that is being opened is not stored yet.
+    if call.handler is not None or (call.streaming and call.handler_state == HANDLER_RUNNING):
         call.raise_event(EVENT_CLOSE)
     session.unlink(call)
 
@@ -275,7 +277,7 @@ cdef ssize_t on_read(nghttp2_session *h2, int32_t stream_id, uint8_t *buffer, si
         call.raise_event(EVENT_DRAIN)
     if call.has_output():
         return done
-    if call.finishing:
+    if has_output_ended(call) and not call.is_shed:
         flags[0] |= DATA_FLAG_EOF
         if call.plain:
             return done

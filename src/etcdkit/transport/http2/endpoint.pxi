@@ -179,26 +179,22 @@ cdef class Endpoint:
         cdef Session session
         cdef long dropped = 0
         for session in list(self.live):
-            if session.reads != session.swept_reads:  # the clock is read here, not for each frame
-                session.swept_reads = session.reads
+            if session.keepalive == KEEPALIVE_HEARD:  # the clock is read here, not for each frame
+                become(&session.keepalive, KEEPALIVE_SILENT)
                 session.last_read = now
             if not session.settings_received and now - session.made_at > preface_seconds:
                 session.abort("no preface and SETTINGS in time")
             elif session.in_headers and now - session.headers_at > headers_seconds:
                 session.abort("a header block was not ended in time")
-            elif session.unsent and now - session.last_read > BLOCKED_SECONDS_MAX:
+            elif session.is_clogged and now - session.last_read > BLOCKED_SECONDS_MAX:
                 session.abort("the peer sends, but does not read")
             elif session.closing_at and now - session.closing_at > headers_seconds:
                 session.abort("the peer does not let the connection end")
-            elif session.ping_sent_at:
-                if session.last_read >= session.ping_sent_at:
-                    session.ping_sent_at = 0
-                    continue
-                if now - session.ping_sent_at <= keepalive_timeout_seconds:
-                    continue
+            elif session.keepalive == KEEPALIVE_PINGED and now - session.ping_sent_at > keepalive_timeout_seconds:
                 session.abort("no answer to a keepalive ping")
             else:
-                if keepalive_seconds and now - session.last_read > keepalive_seconds:
+                if session.keepalive == KEEPALIVE_SILENT and keepalive_seconds and now - session.last_read > keepalive_seconds:
+                    become(&session.keepalive, KEEPALIVE_PINGED)
                     session.ping_sent_at = now
                     session.ping()
                 continue

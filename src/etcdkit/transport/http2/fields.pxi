@@ -54,7 +54,7 @@ cdef void bad_request(Session session, Stream call) noexcept:
     if call.bad_header:
         return
     call.bad_header = True
-    call.ignoring = True
+    ignore_input(call)
     nghttp2_submit_rst_stream(session.h2, 0, call.id, PROTOCOL_ERROR)
 
 

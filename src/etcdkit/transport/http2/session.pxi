@@ -7,6 +7,7 @@ cdef class Session:
 
     def __init__(self, Endpoint endpoint):
         self.endpoint = endpoint
+        self.life, self.turn, self.keepalive = LIFE_NEW, TURN_IDLE, KEEPALIVE_SILENT
         self.events = []
         self.calls = self.responses = self.lists = self.streams = UNCOUNTED
         self.peer = ""
@@ -28,7 +29,12 @@ cdef class Session:
     @property
     def alive(self):
         """Connected, and not being closed."""
-        return self.h2 != NULL and not self.closing and not self.doomed
+        return is_alive(self)
+
+    @property
+    def draining(self):
+        """It accepts no new calls: a GOAWAY was sent or received, or it has ended."""
+        return self.life != LIFE_NEW and not accepts_calls(self)
 
     def peer_common_name(self):
         """Return the common name of the other side's verified certificate as bytes, or None."""
@@ -52,6 +58,7 @@ cdef class Session:
             nghttp2_session_client_new2(&self.h2, CALLBACKS, <void *>self, CLIENT_OPTION)
         if self.h2 == NULL:
             raise MemoryError
+        become(&self.life, LIFE_SERVING)
         if endpoint.budget is not None:
             self.open_accounts()
         self.submit_settings()
@@ -78,19 +85,19 @@ cdef class Session:
 
     def data_received(self, bytes data):
         cdef bint was_dirty
-        if self.h2 == NULL or self.doomed or self.closing:
+        if not is_alive(self):
             return
         if self.rest is not None:
             self.rest += data  # reading was resumed meanwhile
             return
-        self.reads += 1
+        become(&self.keepalive, KEEPALIVE_HEARD)
         # Answers made from here on leave with the flush below: no other one needs to be scheduled.
         was_dirty = self.dirty
         self.dirty = True
         self.parse(data)
         if self.owed_glitches:
             self.report_glitches()
-        if self.doomed:
+        if self.life == LIFE_TERMINATING:
             self.drop_uploads()
         self.is_crowded = self.calls.is_crowded()
         if self.is_crowded or self.stream_window_bytes == NARROW_WINDOW_BYTES:
@@ -102,7 +109,7 @@ cdef class Session:
         self.dirty = was_dirty
         self.flush()
         if not self.writable:
-            if self.doomed:
+            if self.life in (LIFE_TERMINATING, LIFE_STOPPED):
                 # The GOAWAY will not reach a client that does not read.
                 self.abort(self.last_error or "terminated")
             self.maybe_pause_reading()
@@ -115,14 +122,14 @@ cdef class Session:
         cdef Py_ssize_t at = 0, piece, size = PyBytes_GET_SIZE(data)
         cdef bint in_pieces = self.endpoint.server and self.endpoint.loop is not None and size > PARSED_PIECE_BYTES
         cdef double until = monotonic() + PARSE_SECONDS_MAX if in_pieces else 0
-        while at < size and self.h2 != NULL and not self.doomed:
+        while at < size and is_alive(self):
             piece = min(size - at, <Py_ssize_t>PARSED_PIECE_BYTES) if in_pieces else size
             taken = nghttp2_session_mem_recv(self.h2, <uint8_t *>PyBytes_AS_STRING(data) + at, piece)
             if taken < 0:
                 self.input_failed(<int>taken)
                 return
             at += piece
-            if in_pieces and at < size and not self.doomed and monotonic() > until:
+            if in_pieces and at < size and is_alive(self) and monotonic() > until:
                 self.rest = data[at:]
                 self.end_turn()
                 yield_to_threads()
@@ -144,6 +151,8 @@ cdef class Session:
         if h2 == NULL:
             return
         self.last_turn_seconds = self.turn_seconds()
+        if self.life != LIFE_STOPPED:
+            become(&self.life, LIFE_STOPPED)
         self.h2 = NULL
         self.fd = -1
         # nghttp2 does not report the open streams of a deleted session as closed: that is done here.
@@ -158,7 +167,8 @@ cdef class Session:
         if self.accounts is not None:
             del self.endpoint.budget.stalls.connections[self]
         self.free_lost_calls()
-        self.turn_is_over = False
+        if self.turn == TURN_OVER:
+            become(&self.turn, TURN_IDLE)
         self.rest = None
         self.dispatch()
         if self.endpoint.hooks is not None:
@@ -177,27 +187,20 @@ cdef class Session:
 
     def resume_writing(self):
         self.writable = True
-        self.resume_for(&self.unsent)
+        if self.is_clogged:
+            self.is_clogged = False
+            if self.h2 != NULL and self.turn != TURN_OVER:
+                self.transport.resume_reading()
         self.flush()
 
     cdef maybe_pause_reading(self):
         """Stop reading from a peer that sends but does not read, until it reads. Each open call may have two frames waiting."""
-        if self.h2 != NULL and nghttp2_session_get_outbound_queue_size(self.h2) > UNSENT_FRAMES_MAX + 2 * self.open_streams:
-            self.pause_for(&self.unsent)
-
-    cdef pause_for(self, bint *reason):
-        if reason[0] or self.h2 == NULL:
+        if self.h2 == NULL or self.is_clogged:
             return
-        if not (self.unsent or self.turn_is_over):
-            self.transport.pause_reading()
-        reason[0] = True
-
-    cdef resume_for(self, bint *reason):
-        if not reason[0]:
-            return
-        reason[0] = False
-        if self.h2 != NULL and not (self.unsent or self.turn_is_over):
-            self.transport.resume_reading()
+        if nghttp2_session_get_outbound_queue_size(self.h2) > UNSENT_FRAMES_MAX + 2 * self.open_streams:
+            self.is_clogged = True
+            if self.turn != TURN_OVER:
+                self.transport.pause_reading()
 
     # ---- sending
 
@@ -214,7 +217,7 @@ cdef class Session:
 
     cdef void wake_dispatch(self):
         """Events were raised outside of nghttp2's callbacks: the flush at the end of the turn delivers them."""
-        if not self.dispatching:
+        if self.turn != TURN_WORKING:
             self.mark_dirty()
 
     cpdef flush(self):
@@ -223,10 +226,10 @@ cdef class Session:
         cdef const uint8_t *frame
         cdef ssize_t size = 1
         cdef size_t have
-        while size > 0 and self.h2 != NULL and self.writable and (self.draining or not self.flush_is_due):
+        while size > 0 and self.h2 != NULL and self.writable and (self.life == LIFE_DRAINING or not self.flush_is_due):
             have = 0
             while have < WRITE_BYTES:
-                size = 0 if self.parted else nghttp2_session_mem_send(self.h2, &frame)
+                size = 0 if self.life in (LIFE_TERMINATED, LIFE_STOPPED) else nghttp2_session_mem_send(self.h2, &frame)
                 if size <= 0:
                     break
                 if have + <size_t>size > WRITE_ROOM:
@@ -244,9 +247,11 @@ cdef class Session:
                 self.transport.write(large)
             if self.sent_bytes >= SENT_BYTES_MAX and self.endpoint.loop is not None:
                 self.flush_later()
-        if self.events and not self.dispatching:
+        if self.events:
             self.dispatch()
-        if self.h2 != NULL and (self.parted or not nghttp2_session_want_read(self.h2) and not nghttp2_session_want_write(self.h2)):
+        if self.h2 == NULL:
+            return
+        if self.life == LIFE_TERMINATED or not (nghttp2_session_want_read(self.h2) or nghttp2_session_want_write(self.h2)):
             self.close()
 
     cdef flush_later(self):
@@ -268,40 +273,40 @@ cdef class Session:
 
     def announce_shutdown(self):
         """Send a first GOAWAY, once: the client starts no more calls, and those on their way are still accepted."""
-        if self.h2 != NULL:
+        if self.life == LIFE_SERVING:
+            become(&self.life, LIFE_ANNOUNCED)
             nghttp2_submit_shutdown_notice(self.h2)
             self.mark_dirty()
 
     def goaway(self, uint32_t error=0, bytes debug=b""):
         """Accept no new calls; calls in flight may finish."""
-        if self.h2 != NULL and not self.draining:
-            self.draining = True
+        if accepts_calls(self):
+            become(&self.life, LIFE_DRAINING)
             nghttp2_submit_goaway(self.h2, 0, nghttp2_session_get_last_proc_stream_id(self.h2), error,
                                   <uint8_t *>PyBytes_AS_STRING(debug), PyBytes_GET_SIZE(debug))
             self.mark_dirty()
 
     cdef void terminate(self, uint32_t error, bytes debug):
         """End the connection because of the peer's behaviour: send GOAWAY, then read nothing more."""
-        if self.doomed or self.h2 == NULL:
+        if not is_alive(self):
             return
-        self.doomed = True
+        become(&self.life, LIFE_TERMINATING)
         if debug:
             nghttp2_submit_goaway(self.h2, 0, nghttp2_session_get_last_proc_stream_id(self.h2), error,
                                   <uint8_t *>PyBytes_AS_STRING(debug), PyBytes_GET_SIZE(debug))
-        # This stops parsing. It also queues a GOAWAY, which is not sent if another one leaves before it: see `parted`.
+        # This stops parsing. It also queues a GOAWAY, which is not sent if another one leaves before it: see LIFE_TERMINATED.
         nghttp2_session_terminate_session(self.h2, error)
         self.closing_at = monotonic()
         self.mark_dirty()
 
     cpdef close(self):
         """Send what is queued, then close the transport."""
-        if self.closing:
+        if self.life in (LIFE_NEW, LIFE_CLOSING, LIFE_STOPPED):
             return
-        self.closing = True
+        become(&self.life, LIFE_CLOSING if is_alive(self) else LIFE_STOPPED)
         self.closing_at = monotonic()
         self.drop_uploads()
-        if self.transport is not None:
-            self.transport.close()
+        self.transport.close()
 
     cdef drop_uploads(self):
         """Free the incomplete messages now, because nothing more is read, and not when the peer closes."""
@@ -315,7 +320,8 @@ cdef class Session:
     cpdef abort(self, str reason):
         """Drop the connection now."""
         self.last_error = reason
-        self.closing = True
+        if self.life not in (LIFE_NEW, LIFE_STOPPED):
+            become(&self.life, LIFE_STOPPED)
         if self.transport is not None:
             self.transport.abort()
 
@@ -336,9 +342,8 @@ cdef class Session:
         for call in self.open_calls():
             if call.plain:
                 call.reset(CANCEL)
-            elif not call.answered and not call.closed and call.path is not None:
-                call.finish(code, text)
-                call.closed = True
+            elif not is_over(call) and call.path is not None:
+                call.impose_end(code, text)
 
     # ---- misbehaving peers: `conduct.py` has the rules
 
@@ -418,7 +423,7 @@ cdef class Session:
         if self.stream_window_bytes != NARROW_WINDOW_BYTES:
             return
         for call in self.open_calls():
-            if call.ignoring:
+            if call.input_state != INPUT_READING:
                 continue
             # This returns the bytes that are consumed already.
             nghttp2_session_consume_stream(self.h2, call.id, 0)
@@ -432,6 +437,8 @@ cdef class Session:
         stream.session = self
         stream.id = stream_id
         stream.output = UNCOUNTED
+        stream.stream_state, stream.input_state = STREAM_OPEN, INPUT_READING
+        stream.output_state, stream.handler_state = OUTPUT_NONE, HANDLER_NONE
         return stream
 
     cdef void link(self, Stream stream):
@@ -476,10 +483,10 @@ cdef class Session:
         cdef list batch
         cdef Py_ssize_t done
         cdef double until
-        if self.dispatching or self.turn_is_over:
+        if self.turn != TURN_IDLE:
             return
-        self.dispatching = True
         until = monotonic() + self.turn_seconds()
+        become(&self.turn, TURN_WORKING)
         try:
             while self.events:
                 batch = self.events
@@ -500,7 +507,8 @@ cdef class Session:
                             yield_to_threads()
                         return
         finally:
-            self.dispatching = False
+            if self.turn == TURN_WORKING:
+                become(&self.turn, TURN_IDLE)
 
     cdef bint may_go_on_later(self):
         """Return whether events may wait for a later turn. Those of a lost connection may, too: there may be thousands."""
@@ -523,33 +531,35 @@ cdef class Session:
 
     cdef end_turn(self):
         """Stop for this turn so that other connections can continue; the rest follows later."""
-        if self.h2 == NULL or self.closing:
+        if self.life in (LIFE_CLOSING, LIFE_STOPPED):
             self.endpoint.loop.call_soon(self.dispatch_rest)
-        elif not self.turn_is_over:
-            self.pause_for(&self.turn_is_over)
+        elif self.turn != TURN_OVER:
+            become(&self.turn, TURN_OVER)
+            if not self.is_clogged:
+                self.transport.pause_reading()
             self.endpoint.loop.call_soon(self.begin_turn)
 
     def begin_turn(self):
         """Deliver more events; read from the socket again once all are delivered."""
-        if not self.turn_is_over:
+        if self.turn != TURN_OVER:  # the connection was lost meanwhile
             return
-        self.resume_for(&self.turn_is_over)
+        become(&self.turn, TURN_IDLE)
+        if not self.is_clogged:
+            self.transport.resume_reading()
         self.flush()
-        if self.rest is not None and not self.turn_is_over:
+        if self.rest is not None and self.turn != TURN_OVER:
             rest, self.rest = self.rest, None
             self.data_received(rest)
             self.end_turn()  # or the loop would read from the socket in this same turn
 
     cdef start_unary(self, Stream call):
         """A complete request: call its handler, unless the call is over."""
-        if call.closed or call.answered:
+        if is_over(call):
             call.settle()
             return
         if call.compressed and not call.maybe_inflate_request():
             return
-        call.slot = True
-        self.running += 1
-        call.method.begin(call)
+        call.start_running()
         try:
             call.method.handler(call)
         except EtcdError as error:
@@ -566,42 +576,35 @@ cdef class Session:
                 self.deliver_messages(call)
             if events & EVENT_REQUEST:
                 self.start_unary(call)
-            if events & EVENT_REFUSED and not call.closed and not call.answered:
+            if events & EVENT_REFUSED and not is_over(call):
                 self.endpoint.hooks.refused(call)
-            if events & EVENT_DRAIN and call.handler is not None and not call.closed:
+            if events & EVENT_DRAIN and call.handler is not None and not is_closed(call):
                 call.handler.on_drain()
         except EtcdError as error:
-            if call.closed or call.answered:
+            if is_over(call):
                 self.endpoint.hooks.failed(call, error)
             else:
                 call.fail(error.code, error.text)
         except Exception as error:
             self.endpoint.hooks.failed(call, error)
-        if events & EVENT_CLOSE and call.handler is not None and not call.close_told:
-            if call.reading_paused and call.inbox:
-                call.close_owed = True
-                return
-            call.close_told = True
+        if events & EVENT_CLOSE and call.handler is not None and not (call.reading_paused and call.inbox):
             # Break the reference cycle here: otherwise both would wait for the garbage collector, which runs rarely.
             handler, call.handler = call.handler, None
             try:
                 handler.on_close(call.error)
             except Exception as error:
                 self.endpoint.hooks.failed(call, error)
-            call.release_slot()
+            call.stop_running()
 
     cdef open_call(self, Stream call):
-        if call.closed:
+        if is_closed(call):
             return
-        call.slot = True
-        self.running += 1
-        if call.method is not None:
-            call.method.begin(call)
+        call.start_running()
         try:
             call.handler = self.bridge(call) if call.plain else call.method.handler(call)
         finally:
             if call.handler is None:
-                call.release_slot()
+                call.stop_running()
 
     cdef deliver_messages(self, Stream call):
         """Deliver the queued messages, return their window one by one, and stop if the handler pauses."""
@@ -609,16 +612,16 @@ cdef class Session:
         while call.inbox and not call.reading_paused and call.handler is not None:
             message, compressed = call.inbox.pop(0)
             size = PyBytes_GET_SIZE(message) + (0 if call.plain else 5)
-            if not call.gone:
+            if not is_gone(call):
                 call.count_input(-<ssize_t>size)
             if wants_more(call):
                 message = call.inflated(message, compressed)
                 if message is not None:
                     call.handler.on_message(message)
-            if self.h2 != NULL and not call.gone:
+            if self.h2 != NULL and not is_gone(call):
                 nghttp2_session_consume_stream(self.h2, call.id, size)
-        if call.end_pending and not call.inbox and not call.reading_paused and call.handler is not None:
-            call.end_pending = False
+        if call.input_state == INPUT_ENDING and not call.inbox and not call.reading_paused and call.handler is not None:
+            become(&call.input_state, INPUT_OVER)
             if wants_more(call):
                 call.handler.on_end()
         self.mark_dirty()
@@ -636,7 +639,7 @@ cdef class Session:
         cdef Stream call
         cdef int count = 1
         cdef int32_t stream_id
-        if self.h2 == NULL or self.draining or self.closing:
+        if not accepts_calls(self):
             raise ConnectionError("the connection takes no new calls")
         set_field(&fields[0], b":path", path)
         for part in (self.endpoint.base_headers, metadata):
@@ -648,10 +651,10 @@ cdef class Session:
         call = self.new_stream(0)
         call.path = path
         call.handler = handler
-        call.started = True
+        become(&call.output_state, OUTPUT_STARTED)
         call.streaming = message is None
         if message is not None:
-            call.finishing = True
+            become(&call.output_state, OUTPUT_ENDED)
             call.queue_message(message)
         provider.source.ptr = <void *>call
         provider.read_callback = on_read
@@ -689,8 +692,8 @@ cdef class Session:
 cdef bint wants_more(Stream call):
     """A server's handler gets nothing after its answer; a client's gets all that arrived before the end."""
     if call.session.endpoint.server:
-        return not call.closed and not call.answered
-    return not call.closed or (call.gone and not call.error)
+        return not is_over(call)
+    return not is_closed(call) or (is_gone(call) and not call.error)
 
 
 cdef int socket_fd(transport):

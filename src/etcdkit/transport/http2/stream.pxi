@@ -13,8 +13,8 @@ cdef class Stream:
 
         Not in `__dealloc__`: by then, the garbage collector may have cleared the claim.
         """
-        if self.slot:
-            self.release_slot()
+        if self.handler_state == HANDLER_RUNNING:
+            self.stop_running()
             self.settle()
 
     # ---- the interface for handlers
@@ -35,6 +35,14 @@ cdef class Stream:
     @property
     def deadline(self):
         return self.deadline_at if self.deadline_at else None
+
+    @property
+    def closed(self):
+        return is_closed(self)
+
+    @property
+    def answered(self):
+        return is_answered(self)
 
     cpdef metadata(self, bytes name):
         """Return the first value of a header field that has no slot of its own, or None."""
@@ -61,19 +69,18 @@ cdef class Stream:
         """Deliver the messages that were held back, at the end of the turn."""
         if self.reading_paused:
             self.reading_paused = False
-            if self.inbox or self.end_pending:
+            if self.inbox or self.input_state == INPUT_ENDING:
                 self.raise_event(EVENT_MESSAGES)
                 self.session.wake_dispatch()
-            if self.close_owed:
-                self.close_owed = False
+            if self.handler is not None and (is_gone(self) or self.expired):  # `on_close` has waited for the messages
                 self.raise_event(EVENT_CLOSE)
                 self.session.wake_dispatch()
 
     def reset(self, uint32_t error=CANCEL):
         """End the stream with RST_STREAM: how a client cancels."""
-        if self.gone or self.session.h2 == NULL:
+        if is_gone(self) or self.session.h2 == NULL:
             return
-        self.closed = True
+        become(&self.stream_state, STREAM_RESETTING)
         nghttp2_submit_rst_stream(self.session.h2, 0, self.id, error)
         # A request that waits for a free stream ends now: nghttp2 would drop it only when its turn comes.
         if not self.session.endpoint.server and nghttp2_session_get_stream_user_data(self.session.h2, self.id) == NULL:
@@ -85,7 +92,7 @@ cdef class Stream:
 
     cdef int receive_plain(self, const uint8_t *data, size_t size) except -1:
         """Take a piece of a body. It is delivered as it arrives; the stream's window limits how much waits."""
-        if self.ignoring:
+        if self.input_state != INPUT_READING:
             return 0
         if self.fields_seen & FIELD_LENGTH:
             if size > self.body_left:
@@ -104,7 +111,7 @@ cdef class Stream:
         if self.plain:
             return self.receive_plain(data, size)
         while size:
-            if self.ignoring:
+            if self.input_state != INPUT_READING:
                 return 0
             if self.prefix_have < 5:
                 had = self.prefix_have
@@ -118,7 +125,7 @@ cdef class Stream:
                     return 0
                 self.count_input(-<ssize_t>had)
                 self.begin_message()
-                if self.ignoring:
+                if self.input_state != INPUT_READING:
                     return 0
                 if self.prefix_have == 0:
                     continue  # an empty message: it is complete already
@@ -201,7 +208,7 @@ cdef class Stream:
             self.raise_event(EVENT_MESSAGES)
             return 0
         self.message = message
-        self.ignoring = True
+        ignore_input(self)
         if self.session.endpoint.server:
             if self.claim is None:
                 self.count_pending(size)
@@ -261,7 +268,7 @@ cdef class Stream:
         """
         cdef nghttp2_session *h2 = self.session.h2
         cdef int32_t window
-        if self.remote_ended or self.has_window:
+        if self.stream_state != STREAM_OPEN or self.has_window:
             return
         if self.streaming:
             window = nghttp2_session_get_stream_effective_recv_data_length(h2, self.id) + FRAME_BYTES_MAX
@@ -298,7 +305,7 @@ cdef class Stream:
 
     cdef void drop_upload(self):
         """Drop the message that is being received, and ignore further ones; complete messages stay."""
-        self.ignoring = True
+        ignore_input(self)
         if self.partial_need:
             self.free_partial()
             self.partial_need = 0
@@ -309,7 +316,7 @@ cdef class Stream:
         """Ignore the rest of this call; `hooks.refused` sends the reason to the client."""
         self.refusal = reason
         self.refused_value = value
-        self.ignoring = True
+        ignore_input(self)
         self.raise_event(EVENT_REFUSED)
         # No client library sends such requests. Unknown methods and passed deadlines do not count: they are normal errors.
         if reason != C_UNKNOWN_METHOD and reason != C_EXPIRED and self.session.endpoint.server:
@@ -340,7 +347,7 @@ cdef class Stream:
         """See `flow.stalls.Holder`. A stream that only waits for its turn on a slow link has that of its connection."""
         if self.has_window:
             return self.session.uploaded_bytes // PROGRESS_BYTES
-        if not self.gone and nghttp2_session_get_stream_remote_window_size(self.session.h2, self.id) > 0:
+        if not is_gone(self) and nghttp2_session_get_stream_remote_window_size(self.session.h2, self.id) > 0:
             return self.sent_bytes + self.session.data_frames
         return self.sent_bytes
 
@@ -349,9 +356,9 @@ cdef class Stream:
 
         Go's client repeats a call after REFUSED_STREAM, and resumes a watch after INTERNAL_ERROR.
         """
+        cdef bint has_begun = self.handler_state == HANDLER_RUNNING or self.output_state != OUTPUT_NONE
         self.is_shed = True
-        self.finishing = False
-        self.reset(INTERNAL_ERROR if self.slot or self.started else REFUSED_STREAM)
+        self.reset(INTERNAL_ERROR if has_begun else REFUSED_STREAM)
         self.drop_upload()
         self.drop_output()
 
@@ -360,18 +367,24 @@ cdef class Stream:
             self.session.events.append(self)
         self.events |= event
 
-    cdef void release_slot(self):
+    cdef void start_running(self):
+        become(&self.handler_state, HANDLER_RUNNING)
+        self.session.running += 1
+        if self.method is not None:
+            self.method.begin(self)
+
+    cdef void stop_running(self):
         """The handler has ended."""
-        if self.slot:
-            self.slot = False
+        if self.handler_state == HANDLER_RUNNING:
+            become(&self.handler_state, HANDLER_ENDED)
             self.session.running -= 1
-            if self.gone:
+            if is_gone(self):
                 self.session.zombies -= 1
 
     cdef void settle(self):
         """No handler needs the request any more."""
         self.release_claim()
-        if self.gone:
+        if is_gone(self):
             self.count_pending(-<ssize_t>self.pending)
 
     cdef void count_end(self, int code):
@@ -406,51 +419,54 @@ cdef class Stream:
 
     def end_late(self):
         """The deadline has passed: end the call, and drop later answers."""
-        if self.closed:
+        if is_closed(self):
             return
         self.session.endpoint.forget_deadline(self)
         if self.session.endpoint.server:
             # 3.5.1 translates the deadline error of a unary handler; that of a stream reaches the client as Unknown.
-            self.fail(2 if self.streaming else 4, "context deadline exceeded")
-            self.expired = True
-            self.closed = True
+            self.impose_end(2 if self.streaming else 4, "context deadline exceeded")
         else:
             self.expired = True
             self.reset(CANCEL)
             # nghttp2 closes the stream when it has sent the reset, which is never if the server does not read.
-            if not self.gone and self.handler is not None:
+            if not is_gone(self) and self.handler is not None:
                 self.error = CANCEL
                 self.raise_event(EVENT_CLOSE)
+
+    cdef impose_end(self, int code, str text):
+        """Answer in the handler's place."""
+        self.finish(code, text)
+        become(&self.output_state, OUTPUT_IMPOSED)
 
     # ---- bytes going out
 
     cpdef respond(self, object message):
         """Answer a unary call: headers, one framed message (bytes, or a list of bytes), status OK."""
         cdef size_t size = size_of(message)
-        if not (self.closed or self.answered or self.streaming):
+        cdef bint has_head = self.output_state != OUTPUT_NONE
+        if not (is_over(self) or self.streaming):
             self.output = self.session.responses if size <= RESPONSE_BYTES_MAX else self.session.lists
             if size > CALL_BYTES and self.output.maybe_shed(size):
                 self.shed()
-        if self.closed:
-            self.release_slot()
+        if is_closed(self):
+            self.stop_running()
             self.settle()
             return
-        if self.answered:
+        if is_answered(self):
             raise InvariantError(f"call {self.path!r} is answered twice")
         if self.encoding is not None:
             message = self.deflated(message)
-        self.answered = True
-        self.finishing = True
+        become(&self.output_state, OUTPUT_ENDED)
         if self.watched:
             self.session.endpoint.forget_deadline(self)
         self.begin_timing(size)
         self.queue_message(message)
         self.count_end(0)
-        if not self.started:
-            self.submit_head()
-        else:
+        if has_head:
             self.wake()
-        self.release_slot()
+        else:
+            self.submit_head()
+        self.stop_running()
         self.settle()
         self.session.mark_dirty()
 
@@ -460,8 +476,9 @@ cdef class Stream:
 
     cpdef start(self):
         """Send the response headers of a streaming call now."""
-        if self.started or self.closed or self.answered:
+        if self.output_state != OUTPUT_NONE or is_closed(self):
             return
+        become(&self.output_state, OUTPUT_STARTED)
         self.submit_head()
         self.session.mark_dirty()
 
@@ -470,7 +487,7 @@ cdef class Stream:
         cdef nghttp2_nv sent[64]
         cdef nghttp2_data_provider provider
         cdef int count = 1
-        if self.started or self.closed or not self.plain:
+        if self.output_state != OUTPUT_NONE or is_closed(self) or not self.plain:
             return
         set_field(&sent[0], b":status", status)
         for name, value in fields:
@@ -478,7 +495,7 @@ cdef class Stream:
                 break
             set_field(&sent[count], <bytes?>name, <bytes?>value)
             count += 1
-        self.started = True
+        become(&self.output_state, OUTPUT_STARTED)
         provider.source.ptr = <void *>self
         provider.read_callback = on_read
         check_submit(nghttp2_submit_response(self.session.h2, self.id, sent, count, &provider))
@@ -487,10 +504,10 @@ cdef class Stream:
     cpdef bint write(self, object message) except -1:
         """Queue one message (bytes, or a list of bytes). False: above the high mark, wait for on_drain (or the call is over)."""
         cdef bint had_unsent = self.queued_bytes > 0
-        if self.closed or self.answered or self.finishing:
+        if is_closed(self) or has_output_ended(self):
             return False
-        if not self.started:
-            self.submit_head()
+        if self.output_state == OUTPUT_NONE:
+            self.start()
         self.queue_message(message if self.encoding is None else self.deflated(message))
         self.wake()
         self.session.mark_dirty()
@@ -501,29 +518,29 @@ cdef class Stream:
 
     cpdef finish(self, int code=0, str text=""):
         """Server: end with a status after the queued messages. Client: no more messages will follow."""
+        cdef bint has_head = self.output_state != OUTPUT_NONE
         if not self.session.endpoint.server:
-            if not self.finishing and not self.closed:
-                self.finishing = True
+            if not has_output_ended(self) and not is_closed(self):
+                become(&self.output_state, OUTPUT_ENDED)
                 self.wake()
                 self.session.mark_dirty()
             return
         self.drop_upload()
-        if not self.closed:
-            if self.answered:
+        if not is_closed(self):
+            if is_answered(self):
                 raise InvariantError(f"call {self.path!r} is ended twice, now with code {code}")
-            self.answered = True
-            self.finishing = True
+            become(&self.output_state, OUTPUT_ENDED)
             self.session.endpoint.forget_deadline(self)
             self.trailer_status = b"%d" % code
             self.trailer_message = percent_encode(text) if text else b""
             self.count_end(code)
-            if self.started:
+            if has_head:
                 self.wake()
             else:
                 self.trailers_only()
             self.session.mark_dirty()
         if not self.streaming:
-            self.release_slot()
+            self.stop_running()
         self.settle()
 
     cdef void count_queued(self, ssize_t change) noexcept:
@@ -615,7 +632,7 @@ cdef class Stream:
 
     cdef void wake(self):
         """Tell nghttp2 that there is data again, if it had stopped asking."""
-        if self.deferred and self.session.h2 != NULL and not self.gone:
+        if self.deferred and self.session.h2 != NULL and not is_gone(self):
             self.deferred = False
             nghttp2_session_resume_data(self.session.h2, self.id)
 
@@ -634,7 +651,6 @@ cdef class Stream:
         if self.encoding is not None and self.encoding != b"identity":
             set_field(&fields[count], b"grpc-encoding", self.encoding)
             count += 1
-        self.started = True
         provider.source.ptr = <void *>self
         provider.read_callback = on_read
         return check_submit(nghttp2_submit_response(self.session.h2, self.id, fields, count, &provider))
@@ -644,7 +660,6 @@ cdef class Stream:
         cdef int count = self.fill_head(fields)
         set_field(&fields[count], b"grpc-status", self.trailer_status)
         set_field(&fields[count + 1], b"grpc-message", self.trailer_message)
-        self.started = True
         return check_submit(nghttp2_submit_response(self.session.h2, self.id, fields, count + 2, NULL))
 
     cdef int submit_trailers(self) except -1:

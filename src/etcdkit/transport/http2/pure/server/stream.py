@@ -82,8 +82,8 @@ class ServerStream:
         self.message: Any = None  # of a unary call, once it is complete
         self.refusal = self.refused_value = self.error = 0
         self._stream_state = states.STREAM_OPEN
-        self._request_state = states.REQUEST_READING
-        self._response_state = states.RESPONSE_NONE
+        self._input_state = states.INPUT_READING
+        self._output_state = states.OUTPUT_NONE
         self._handler_state = states.HANDLER_NONE
         self.input, self.output = ReceivedBytes(self.accounts.calls), UnsentBytes()
         self._handler: StreamHandler | None = None
@@ -102,15 +102,15 @@ class ServerStream:
 
     @property
     def closed(self) -> bool:
-        return self._stream_state == states.STREAM_GONE or self._response_state == states.RESPONSE_IMPOSED
+        return self._stream_state == states.STREAM_GONE or self._output_state == states.OUTPUT_IMPOSED
 
     @property
     def answered(self) -> bool:
-        return self._response_state in (states.RESPONSE_ENDED, states.RESPONSE_IMPOSED)
+        return self._output_state in (states.OUTPUT_ENDED, states.OUTPUT_IMPOSED)
 
     @property
     def is_started(self) -> bool:
-        return self._response_state != states.RESPONSE_NONE
+        return self._output_state != states.OUTPUT_NONE
 
     @property
     def is_running(self) -> bool:
@@ -133,12 +133,12 @@ class ServerStream:
 
     def check_invariants(self) -> None:
         if self.answered:
-            assert self._request_state == states.REQUEST_OVER
+            assert self._input_state == states.INPUT_OVER
             assert self.queued_bytes or self.is_gone, "the status follows the last message at once"
         if self._handler is not None:
             assert self.streaming and self.is_running
         if self._handler_state != states.HANDLER_NONE and not self.streaming:
-            assert self._request_state == states.REQUEST_OVER
+            assert self._input_state == states.INPUT_OVER
 
     # ---- the interface for handlers
 
@@ -159,12 +159,12 @@ class ServerStream:
         return self.session.peer_common_name()
 
     def pause_reading(self) -> None:
-        if self._request_state == states.REQUEST_READING:
-            self._request_state = change(self._request_state, states.REQUEST_PAUSED)
+        if self._input_state == states.INPUT_READING:
+            self._input_state = change(self._input_state, states.INPUT_PAUSED)
 
     def resume_reading(self) -> None:
-        if self._request_state == states.REQUEST_PAUSED:
-            self._request_state = change(self._request_state, states.REQUEST_READING)
+        if self._input_state == states.INPUT_PAUSED:
+            self._input_state = change(self._input_state, states.INPUT_READING)
             self.session.post(self, self.deliver)
 
     def respond(self, message: bytes | list[bytes]) -> None:
@@ -217,7 +217,7 @@ class ServerStream:
             if self.answered:
                 raise InvariantError(f"call {self.path!r} is ended twice, now with code {code}")
             had_head = self.is_started
-            self._response_state = change(self._response_state, states.RESPONSE_ENDED)
+            self._output_state = change(self._output_state, states.OUTPUT_ENDED)
             self.session.endpoint.deadlines.pop(self, None)
             if code or text:
                 self._trailers = [(b"grpc-status", b"%d" % code), (b"grpc-message", percent_encode(text))]
@@ -267,8 +267,8 @@ class ServerStream:
         return self._claim.is_granted
 
     def _on_granted(self) -> None:
-        if not self.streaming and self._request_state == states.REQUEST_PAUSED:
-            self._request_state = change(self._request_state, states.REQUEST_READING)
+        if not self.streaming and self._input_state == states.INPUT_PAUSED:
+            self._input_state = change(self._input_state, states.INPUT_READING)
         self.session.post(self, self.deliver)
 
     def _release_claim(self) -> None:
@@ -286,7 +286,7 @@ class ServerStream:
         self._pending_bytes = size
 
     def _drop_upload(self) -> None:
-        self._request_state = change(self._request_state, states.REQUEST_OVER)
+        self._input_state = change(self._input_state, states.INPUT_OVER)
         if self.input.data:
             self.input.drop(len(self.input.data))
         if self.message is None:
@@ -317,7 +317,7 @@ class ServerStream:
             self._count_pending()
 
     def handle_data(self, data: bytes, window_bytes: int) -> None:
-        if self._request_state != states.REQUEST_OVER:
+        if self._input_state != states.INPUT_OVER:
             self.input.add(data, window_bytes)
             if self.input.granted_bytes:
                 self.session.uploaded_bytes += len(data)
@@ -333,7 +333,7 @@ class ServerStream:
         calls = self.accounts.calls
         if self._is_reading() and self.has_remote_end:
             self._handle_end()
-        elif self.closed or self._request_state == states.REQUEST_OVER:
+        elif self.closed or self._input_state == states.INPUT_OVER:
             return
         elif self.input.held_bytes > CALL_BYTES and calls.pool.maybe_shed(calls, 0):
             self.shed()
@@ -341,7 +341,7 @@ class ServerStream:
             self.session.h2.increment_flow_control_window(size, self.id)
 
     def _is_reading(self) -> bool:
-        return self._request_state == states.REQUEST_READING and not self.closed
+        return self._input_state == states.INPUT_READING and not self.closed
 
     def _take_message(self) -> bytes | None:
         """Return the next message if it is complete. End the call if it is not acceptable."""
@@ -387,7 +387,7 @@ class ServerStream:
         return message
 
     def _handle_end(self) -> None:
-        self._request_state = change(self._request_state, states.REQUEST_OVER)
+        self._input_state = change(self._input_state, states.INPUT_OVER)
         if self.input.data:
             self._refuse(outcome.TRUNCATED)
         elif self._handler is not None:
@@ -419,7 +419,7 @@ class ServerStream:
             self._handler = self.session.bridge(self) if self._method is None else self._method.handler(self)
         finally:
             if self._handler is None:
-                self._request_state = change(self._request_state, states.REQUEST_OVER)
+                self._input_state = change(self._input_state, states.INPUT_OVER)
                 self._stop_running()
 
     def _start_running(self) -> None:
@@ -472,7 +472,7 @@ class ServerStream:
     def impose_end(self, code: int, text: str) -> None:
         """Answer in the handler's place."""
         self.finish(code, text)
-        self._response_state = change(self._response_state, states.RESPONSE_IMPOSED)
+        self._output_state = change(self._output_state, states.OUTPUT_IMPOSED)
 
     def send_frame(self, room_bytes: int) -> None:
         self.session.h2.send_data(self.id, self.output.take(room_bytes))
@@ -486,7 +486,7 @@ class ServerStream:
         return [(b":status", b"200"), (b"content-type", self._request.content_type or b"")]
 
     def _send_head(self, fields: Fields) -> None:
-        self._response_state = change(self._response_state, states.RESPONSE_STARTED)
+        self._output_state = change(self._output_state, states.OUTPUT_STARTED)
         self.session.send_fields(self, fields, is_first=True, is_last=False)
 
     def _send_end(self, *, had_head: bool) -> None:
