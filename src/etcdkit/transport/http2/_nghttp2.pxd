@@ -4,7 +4,7 @@ cimport cython
 from cpython.object cimport PyObject
 from libc.stdint cimport int32_t, int64_t, uint8_t, uint32_t, uint64_t
 
-from etcdkit.transport.http2.nghttp2 cimport nghttp2_nv, nghttp2_session
+from etcdkit.transport.http2.nghttp2 cimport nghttp2_session
 
 
 cdef class Method:
@@ -135,46 +135,9 @@ cdef class Stream:
     cdef public object admit               # see client.Http2Stream
 
     cpdef metadata(self, bytes name)
-    cdef int receive_plain(self, const uint8_t *data, size_t size) except -1
-    cdef int receive(self, const uint8_t *data, size_t size) except -1
-    cdef int begin_message(self) except -1
-    cdef int fill_message(self, const uint8_t *data, size_t size) except -1
-    cdef int complete_message(self, bytes message) except -1
-    cdef int ask_window(self) except -1
-    cdef bint maybe_claim(self, size_t size) except -1
-    cdef bint maybe_inflate_request(self) except -1
-    cdef void open_window(self)
-    cdef void tolerate_late_frame(self)
-    cdef void begin_timing(self, size_t size)
-    cdef void end_timing(self, bint is_complete)
-    cdef void release_claim(self)
-    cdef void free_partial(self)
-    cdef void drop_upload(self)
-    cdef void drop_output(self)
-    cdef void count_input(self, ssize_t change)
-    cdef void count_pending(self, ssize_t change)
-    cdef size_t count_held(self, pool)
     cpdef shed(self)
-    cdef int refuse(self, int reason, uint32_t value) except -1
-    cdef void start_running(self)
-    cdef void stop_running(self)
-    cdef void raise_event(self, uint32_t event)
-    cdef size_t take_out(self, uint8_t *buffer, size_t room)
-    cdef void next_chunk(self)
-    cdef bint has_output(self)
-    cdef int fill_head(self, nghttp2_nv *fields) except -1
-    cdef int load_message(self, object message) except -1
-    cdef int submit_head(self) except -1
-    cdef int submit_trailers(self) except -1
-    cdef int trailers_only(self) except -1
     cdef impose_end(self, int code, str text)
-    cdef void wake(self)
-    cdef object inflated(self, bytes message, bint compressed)
-    cdef object deflated(self, object message)
-    cdef void count_queued(self, ssize_t change) noexcept
-    cdef int queue_message(self, object message) except -1
     cdef void count_end(self, int code)
-    cdef void settle(self)
     cpdef respond(self, object message)
     cpdef fail(self, int code, str text)
     cpdef start(self)
@@ -240,27 +203,9 @@ cdef class Session:
     cdef Stream new_stream(self, int32_t stream_id)
     cdef void link(self, Stream stream)
     cdef void unlink(self, Stream stream)
-    cdef open_accounts(self)
-    cdef void glitch(self, double cost)
-    cdef void report_glitches(self)
-    cdef void apply_conduct(self)
-    cdef void terminate(self, uint32_t error, bytes debug)
-    cdef void ping_received(self)
-    cdef void reset_received(self, Stream call)
-    cdef void adjust_stream_windows(self)
-    cdef void on_settings_acknowledged(self)
     cdef void mark_dirty(self)
-    cdef void wake_dispatch(self)
-    cdef dispatch(self)
-    cdef start_unary(self, Stream call)
-    cdef deliver(self, Stream call, uint32_t events)
-    cdef open_call(self, Stream call)
-    cdef deliver_messages(self, Stream call)
     cdef maybe_pause_reading(self)
-    cdef double turn_seconds(self)
-    cdef end_turn(self)
     cdef flush_later(self)
-    cdef bint may_go_on_later(self)
     cdef parse(self, bytes data)
     cdef drop_uploads(self)
     cpdef flush(self)

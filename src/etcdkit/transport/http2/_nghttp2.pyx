@@ -4,7 +4,7 @@
     data_received > nghttp2 > C callbacks collect > dispatch to Python > answers queue in the streams > flush > one write
 
 Rules
-  * Python handlers run only from `Session.dispatch`, never from within nghttp2 (its functions must not be re-entered from its
+  * Python handlers run only from `dispatch`, never from within nghttp2 (its functions must not be re-entered from its
     callbacks). The callbacks note what happened in `Stream.events`; a stream stands in `Session.events` once.
   * All events of one `data_received` are dispatched together; all answers of one loop turn leave in one write per
     connection (`Endpoint.flush`, scheduled by the first answer, or called by the code that has completed the batch).
@@ -213,6 +213,11 @@ include "linger.pxi"
 include "meter.pxi"
 include "endpoint.pxi"
 include "stream.pxi"
+include "input.pxi"
+include "output.pxi"
+include "budget.pxi"
 include "session.pxi"
+include "dispatch.pxi"
+include "conduct.pxi"
 include "fields.pxi"
 include "callbacks.pxi"

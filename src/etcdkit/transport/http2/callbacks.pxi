@@ -13,7 +13,7 @@ cdef nghttp2_option *CLIENT_OPTION
 cdef int on_begin_frame(nghttp2_session *h2, const nghttp2_frame_hd *header, void *me) noexcept:
     """Frames of unknown types must be ignored, but they count as misbehaviour."""
     if header.type > CONTINUATION:
-        (<Session>me).glitch(1)
+        glitch(<Session>me, 1)
     return 0
 
 
@@ -46,7 +46,7 @@ cdef int on_data(nghttp2_session *h2, uint8_t flags, int32_t stream_id, const ui
     if call is None:
         return 0
     try:
-        call.receive(data, size)
+        receive(call, data, size)
         if call.held > CALL_BYTES and not is_closed(call) and session.calls.maybe_shed(0):
             call.shed()
     except MemoryError:
@@ -61,22 +61,22 @@ cdef int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *me) noe
         message_frame(session, frame)
     elif kind == PING:
         if not frame.hd.flags & FLAG_ACK:
-            session.ping_received()
+            ping_received(session)
     elif kind == RST_STREAM:
         if session.endpoint.server:
-            session.reset_received(session.find(frame.hd.stream_id))
+            reset_received(session, session.find(frame.hd.stream_id))
     elif kind == SETTINGS:
         session.settings_received = True
         if frame.hd.flags & FLAG_ACK:
-            session.on_settings_acknowledged()
+            on_settings_acknowledged(session)
         else:
-            session.glitch(1)
+            glitch(session, 1)
     elif kind == PRIORITY:
-        session.glitch(1)
+        glitch(session, 1)
     elif kind == WINDOW_UPDATE:
         session.window_updates += 1
         if session.window_updates > WINDOW_UPDATES_FREE:
-            session.glitch(1)
+            glitch(session, 1)
     elif kind == GOAWAY:
         if accepts_calls(session):
             become(&session.life, LIFE_DRAINING)
@@ -94,7 +94,7 @@ cdef void message_frame(Session session, const nghttp2_frame *frame) noexcept:
         session.in_headers = False
         session.headers_at = 0
     elif frame.hd.length == 0 and not ended:
-        session.glitch(1)
+        glitch(session, 1)
     call = session.find(frame.hd.stream_id)
     if call is None:
         return
@@ -111,12 +111,12 @@ cdef void message_frame(Session session, const nghttp2_frame *frame) noexcept:
     if call.input_state != INPUT_READING:
         return
     if call.partial_need or call.prefix_have:
-        call.refuse(C_TRUNCATED, 0)
+        refuse(call, C_TRUNCATED, 0)
     elif call.streaming:
         become(&call.input_state, INPUT_ENDING)
-        call.raise_event(EVENT_MESSAGES)
+        raise_event(call, EVENT_MESSAGES)
     elif session.endpoint.server:
-        call.refuse(C_NO_MESSAGE, 0)
+        refuse(call, C_NO_MESSAGE, 0)
 
 
 cdef void request_head(Session session, Stream call) noexcept:
@@ -134,7 +134,7 @@ cdef void request_head(Session session, Stream call) noexcept:
         call.method = None
         call.encoding = None
         call.deadline_at = 0
-        call.raise_event(EVENT_OPEN)
+        raise_event(call, EVENT_OPEN)
         return
     if not call.is_post or not call.is_grpc or call.bad_timeout or call.path is None:
         ignore_input(call)
@@ -142,27 +142,27 @@ cdef void request_head(Session session, Stream call) noexcept:
         nghttp2_submit_rst_stream(session.h2, 0, call.id, PROTOCOL_ERROR)
         return
     if call.method is None:
-        call.refuse(C_UNKNOWN_METHOD, 0)
+        refuse(call, C_UNKNOWN_METHOD, 0)
         return
     if call.encoding is not None and call.encoding != b"gzip":
         if call.encoding != b"identity":
-            call.refuse(C_BAD_ENCODING, 0)
+            refuse(call, C_BAD_ENCODING, 0)
             return
         call.encoding = None
     if call.deadline_at == ALREADY_EXPIRED:
-        call.refuse(C_EXPIRED, 0)
+        refuse(call, C_EXPIRED, 0)
         return
     if call.deadline_at:
         session.endpoint.watch_deadline(call)
     if call.method.streaming:
         call.streaming = True
         call.output = UNCOUNTED if call.method.may_stall else session.streams
-        call.raise_event(EVENT_OPEN)
+        raise_event(call, EVENT_OPEN)
     elif session.is_crowded and not call.method.is_urgent and session.calls.maybe_shed(0):
         call.shed()
-        session.reset_received(call)  # a client that goes on and on is a flood
+        reset_received(session, call)  # a client that goes on and on is a flood
     else:
-        call.count_pending(CALL_BYTES + call.header_bytes)
+        count_pending(call, CALL_BYTES + call.header_bytes)
 
 
 cdef int before_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me) noexcept:
@@ -206,12 +206,12 @@ cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me
         # A reset that the peer caused costs it as much as one that it sent.
         call = session.find(frame.hd.stream_id)
         if call is None or not call.is_shed:
-            session.glitch(1)
+            glitch(session, 1)
     return 0
 
 
 cdef int on_invalid_frame(nghttp2_session *h2, const nghttp2_frame *frame, int code, void *me) noexcept:
-    (<Session>me).glitch(1)
+    glitch(<Session>me, 1)
     return 0
 
 
@@ -248,21 +248,21 @@ cdef void call_closed(Session session, Stream call, uint32_t error) noexcept:
         call.count_end(1)
     call.error = error
     if not session.endpoint.server:
-        is_incomplete = not call.streaming and call.has_output()
+        is_incomplete = not call.streaming and has_output(call)
         call.unprocessed = call.id > session.last_stream_id or (error == REFUSED_STREAM and is_incomplete)
     session.endpoint.forget_deadline(call)
-    call.end_timing(not error and call.sent_bytes >= TIMED_BYTES_MIN)
-    call.drop_output()
-    call.drop_upload()
-    call.count_input(-<ssize_t>call.held)
+    end_timing(call, not error and call.sent_bytes >= TIMED_BYTES_MIN)
+    drop_output(call)
+    drop_upload(call)
+    count_input(call, -<ssize_t>call.held)
     if call.handler_state != HANDLER_RUNNING:
-        call.settle()
+        settle(call)
     if error or session.endpoint.server:
         # A client still gets the messages that arrived before a regular end, however late it resumes reading.
         call.inbox = None
     # A handler that is being opened is not stored yet.
     if call.handler is not None or (call.streaming and call.handler_state == HANDLER_RUNNING):
-        call.raise_event(EVENT_CLOSE)
+        raise_event(call, EVENT_CLOSE)
     session.unlink(call)
 
 
@@ -271,11 +271,11 @@ cdef ssize_t on_read(nghttp2_session *h2, int32_t stream_id, uint8_t *buffer, si
     """Fill a DATA frame: the window is open and the transport accepts data."""
     cdef Stream call = <Stream>source.ptr
     cdef Session session = <Session>me
-    cdef size_t done = call.take_out(buffer, room)
+    cdef size_t done = take_out(call, buffer, room)
     if call.above_mark and call.queued_bytes <= session.endpoint.low_mark_bytes:
         call.above_mark = False
-        call.raise_event(EVENT_DRAIN)
-    if call.has_output():
+        raise_event(call, EVENT_DRAIN)
+    if has_output(call):
         return done
     if has_output_ended(call) and not call.is_shed:
         flags[0] |= DATA_FLAG_EOF
@@ -283,7 +283,7 @@ cdef ssize_t on_read(nghttp2_session *h2, int32_t stream_id, uint8_t *buffer, si
             return done
         if session.endpoint.server:
             flags[0] |= DATA_FLAG_NO_END_STREAM
-            call.submit_trailers()
+            submit_trailers(call)
         return done
     if done == 0:
         call.deferred = True
@@ -321,10 +321,10 @@ cdef int make_options() except -1:
         nghttp2_option_set_max_outbound_ack(option, 1000)
         nghttp2_option_set_max_settings(option, limits.SETTINGS_MAX)
         nghttp2_option_set_max_continuations(option, limits.CONTINUATIONS_MAX)
-        # nghttp2's own limit counts every reset, also those of answered streams. Session.reset_received takes its place.
+        # nghttp2's own limit counts every reset, also those of answered streams. `reset_received` takes its place.
         nghttp2_option_set_stream_reset_rate_limit(option, UNLIMITED, UNLIMITED)
         # Newer versions count the data of cancelled calls as misbehaviour, and limit the frames that wait to be sent. Honest
-        # connections reach both limits. Session.glitch and Session.maybe_pause_reading take their place.
+        # connections reach both limits. `glitch` and `Session.maybe_pause_reading` take their place.
         if <void *>nghttp2_option_set_glitch_rate_limit != NULL:
             nghttp2_option_set_glitch_rate_limit(option, UNLIMITED, UNLIMITED)
         if <void *>nghttp2_option_set_max_outbound_queue_size != NULL:

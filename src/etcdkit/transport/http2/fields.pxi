@@ -33,7 +33,7 @@ cdef int on_header(nghttp2_session *h2, const nghttp2_frame *frame, const uint8_
     call.header_bytes += name_size + value_size + 32
     if call.header_bytes > session.endpoint.header_list_bytes_max:
         # nghttp2 announces this limit but does not enforce it. RST_STREAM keeps the HPACK state valid.
-        session.glitch(50)
+        glitch(session, 50)
         return ERR_TEMPORAL_CALLBACK_FAILURE
     if not session.endpoint.server:
         take_response_field(call, name, name_size, value, value_size)

@@ -1,5 +1,4 @@
-# One connection: an asyncio protocol whose state machine is nghttp2.
-# Longer than 500 lines because Cython wants all methods of a class in one place.
+# One connection: an asyncio protocol whose state machine is nghttp2. `dispatch.pxi` runs the handlers of its calls.
 
 
 cdef class Session:
@@ -60,7 +59,7 @@ cdef class Session:
             raise MemoryError
         become(&self.life, LIFE_SERVING)
         if endpoint.budget is not None:
-            self.open_accounts()
+            open_accounts(self)
         self.submit_settings()
         endpoint.live.add(self)
         endpoint.connections += 1
@@ -96,16 +95,16 @@ cdef class Session:
         self.dirty = True
         self.parse(data)
         if self.owed_glitches:
-            self.report_glitches()
+            report_glitches(self)
         if self.life == LIFE_TERMINATING:
             self.drop_uploads()
         self.is_crowded = self.calls.is_crowded()
         if self.is_crowded or self.stream_window_bytes == NARROW_WINDOW_BYTES:
-            self.adjust_stream_windows()
+            adjust_stream_windows(self)
         if self.in_headers and not self.headers_at:
             self.headers_at = monotonic()
         if self.events:
-            self.dispatch()
+            dispatch(self)
         self.dirty = was_dirty
         self.flush()
         if not self.writable:
@@ -114,7 +113,7 @@ cdef class Session:
                 self.abort(self.last_error or "terminated")
             self.maybe_pause_reading()
         if PyBytes_GET_SIZE(data) >= FULL_READ_BYTES and self.endpoint.server and self.endpoint.loop is not None:
-            self.end_turn()
+            end_turn(self)
 
     cdef parse(self, bytes data):
         """Give `data` to nghttp2; on a server only as much as may be parsed in one turn."""
@@ -131,7 +130,7 @@ cdef class Session:
             at += piece
             if in_pieces and at < size and is_alive(self) and monotonic() > until:
                 self.rest = data[at:]
-                self.end_turn()
+                end_turn(self)
                 yield_to_threads()
                 return
 
@@ -150,7 +149,7 @@ cdef class Session:
         cdef nghttp2_session *h2 = self.h2
         if h2 == NULL:
             return
-        self.last_turn_seconds = self.turn_seconds()
+        self.last_turn_seconds = turn_seconds(self)
         if self.life != LIFE_STOPPED:
             become(&self.life, LIFE_STOPPED)
         self.h2 = NULL
@@ -170,13 +169,13 @@ cdef class Session:
         if self.turn == TURN_OVER:
             become(&self.turn, TURN_IDLE)
         self.rest = None
-        self.dispatch()
+        dispatch(self)
         if self.endpoint.hooks is not None:
             self.endpoint.hooks.lost(self, exc)
 
     def free_lost_calls(self):
         """Free the calls of a lost connection over several turns: thousands of them take milliseconds."""
-        if len(self.lost_calls) > FREED_AT_ONCE_MAX and self.may_go_on_later():
+        if len(self.lost_calls) > FREED_AT_ONCE_MAX and may_go_on_later(self):
             del self.lost_calls[:FREED_AT_ONCE_MAX]
             self.endpoint.loop.call_soon(self.free_lost_calls)
         else:
@@ -215,11 +214,6 @@ cdef class Session:
             endpoint.flush_scheduled = True
             endpoint.loop.call_soon(endpoint.flush)
 
-    cdef void wake_dispatch(self):
-        """Events were raised outside of nghttp2's callbacks: the flush at the end of the turn delivers them."""
-        if self.turn != TURN_WORKING:
-            self.mark_dirty()
-
     cpdef flush(self):
         """Write nghttp2's frames to the transport, while the transport accepts them."""
         cdef char room[WRITE_ROOM]
@@ -248,7 +242,7 @@ cdef class Session:
             if self.sent_bytes >= SENT_BYTES_MAX and self.endpoint.loop is not None:
                 self.flush_later()
         if self.events:
-            self.dispatch()
+            dispatch(self)
         if self.h2 == NULL:
             return
         if self.life == LIFE_TERMINATED or not (nghttp2_session_want_read(self.h2) or nghttp2_session_want_write(self.h2)):
@@ -286,19 +280,6 @@ cdef class Session:
                                   <uint8_t *>PyBytes_AS_STRING(debug), PyBytes_GET_SIZE(debug))
             self.mark_dirty()
 
-    cdef void terminate(self, uint32_t error, bytes debug):
-        """End the connection because of the peer's behaviour: send GOAWAY, then read nothing more."""
-        if not is_alive(self):
-            return
-        become(&self.life, LIFE_TERMINATING)
-        if debug:
-            nghttp2_submit_goaway(self.h2, 0, nghttp2_session_get_last_proc_stream_id(self.h2), error,
-                                  <uint8_t *>PyBytes_AS_STRING(debug), PyBytes_GET_SIZE(debug))
-        # This stops parsing. It also queues a GOAWAY, which is not sent if another one leaves before it: see LIFE_TERMINATED.
-        nghttp2_session_terminate_session(self.h2, error)
-        self.closing_at = monotonic()
-        self.mark_dirty()
-
     cpdef close(self):
         """Send what is queued, then close the transport."""
         if self.life in (LIFE_NEW, LIFE_CLOSING, LIFE_STOPPED):
@@ -314,7 +295,7 @@ cdef class Session:
         if not self.endpoint.server:
             return
         while at != NULL:
-            (<Stream>at).drop_upload()
+            drop_upload(<Stream>at)
             at = (<Stream>at).next_open
 
     cpdef abort(self, str reason):
@@ -345,90 +326,11 @@ cdef class Session:
             elif not is_over(call) and call.path is not None:
                 call.impose_end(code, text)
 
-    # ---- misbehaving peers: `conduct.py` has the rules
-
-    cdef void glitch(self, double cost):
-        """A client reports after parsing: Python code may get a KeyboardInterrupt, which a callback would swallow."""
-        self.owed_glitches += cost
-        if self.endpoint.server:
-            self.report_glitches()
-
-    cdef void report_glitches(self):
-        cdef double cost = self.owed_glitches
-        self.owed_glitches = 0
-        self.conduct.count_glitch(cost)
-        self.apply_conduct()
-
-    cdef void reset_received(self, Stream call):
-        """`call` is None if the reset has crossed the end of its stream."""
-        self.conduct.count_reset(had_response=call is None or call.head_sent, responses=self.responses_begun)
-        self.apply_conduct()
-
-    cdef void ping_received(self):
-        if not self.endpoint.server:
-            return
-        if self.is_ping_free:
-            self.is_ping_free = False
-            self.free_ping_at = monotonic()
-            return
-        self.conduct.count_ping(
-            free_ping_at=self.free_ping_at, has_calls=self.open_streams > 0, is_bridged=self.bridge is not None
-        )
-        self.apply_conduct()
-
-    cdef void apply_conduct(self):
-        self.is_suspect = self.conduct.is_suspect
-        if self.conduct.fault:
-            self.last_error = self.conduct.fault
-            self.terminate(ENHANCE_YOUR_CALM, goaway_debug(self.last_error))
-
     # ---- the memory budget
-
-    cdef open_accounts(self):
-        self.accounts = self.endpoint.budget.open_accounts(self.peer)
-        self.calls = Meter(self.accounts.calls)
-        self.responses = Meter(self.accounts.responses)
-        self.lists = Meter(self.accounts.lists)
-        self.streams = Meter(self.accounts.streams)
-        self.endpoint.budget.stalls.connections[self] = None
 
     def find_holders(self, pool):
         """Implements `flow.stalls.HolderSource`."""
-        return [(call, size) for call in self.open_calls() if (size := (<Stream>call).count_held(pool))]
-
-    cdef void adjust_stream_windows(self):
-        """Narrow all stream windows while the connection holds too much that came without a grant."""
-        cdef nghttp2_settings_entry entry
-        cdef int32_t wanted = self.stream_window_bytes
-        # One change at a time: nghttp2 keeps each until it is acknowledged.
-        if self.h2 == NULL or not self.settings_acknowledged:
-            return
-        if self.is_crowded:
-            self.crowded_bytes = self.calls.counted
-            wanted = NARROW_WINDOW_BYTES
-        elif 2 * self.calls.counted < self.crowded_bytes:
-            wanted = self.endpoint.stream_window_bytes
-        if wanted == self.stream_window_bytes:
-            return
-        self.stream_window_bytes = wanted
-        self.settings_acknowledged = False
-        entry.settings_id = SETTINGS_INITIAL_WINDOW_SIZE
-        entry.value = wanted
-        nghttp2_submit_settings(self.h2, 0, &entry, 1)
-
-    cdef void on_settings_acknowledged(self):
-        """The peer uses the announced stream window now. If it is narrow, let streams go on that have used more of it."""
-        cdef Stream call
-        self.settings_acknowledged = True
-        if self.stream_window_bytes != NARROW_WINDOW_BYTES:
-            return
-        for call in self.open_calls():
-            if call.input_state != INPUT_READING:
-                continue
-            # This returns the bytes that are consumed already.
-            nghttp2_session_consume_stream(self.h2, call.id, 0)
-            call.ask_window()
-            call.tolerate_late_frame()
+        return [(call, size) for call in self.open_calls() if (size := count_held(<Stream>call, pool))]
 
     # ---- streams
 
@@ -475,69 +377,11 @@ cdef class Session:
         self.current_id = stream_id
         return <Stream>found
 
-    # ---- dispatch: Python handlers run from here on
-
-    cdef dispatch(self):
-        cdef Stream call
-        cdef uint32_t events
-        cdef list batch
-        cdef Py_ssize_t done
-        cdef double until
-        if self.turn != TURN_IDLE:
-            return
-        until = monotonic() + self.turn_seconds()
-        become(&self.turn, TURN_WORKING)
-        try:
-            while self.events:
-                batch = self.events
-                self.events = []
-                done = 0
-                for call in batch:
-                    events = call.events
-                    call.events = 0
-                    if events == EVENT_REQUEST:
-                        self.start_unary(call)
-                    else:
-                        self.deliver(call, events)
-                    done += 1
-                    if monotonic() > until and self.may_go_on_later():
-                        self.events = batch[done:] + self.events
-                        if self.events:
-                            self.end_turn()
-                            yield_to_threads()
-                        return
-        finally:
-            if self.turn == TURN_WORKING:
-                become(&self.turn, TURN_IDLE)
-
-    cdef bint may_go_on_later(self):
-        """Return whether events may wait for a later turn. Those of a lost connection may, too: there may be thousands."""
-        return self.endpoint.loop is not None and (self.h2 != NULL or self.endpoint.server)
+    # ---- later turns
 
     def dispatch_rest(self):
         """Continue the dispatch of a connection that is closed or closing."""
-        self.dispatch()
-
-    cdef double turn_seconds(self):
-        """Return how long this connection may use the loop per turn: less if its peer misbehaves or does not read."""
-        if self.h2 == NULL:
-            # The calls of a lost connection must end as fast as they began, or a client that reconnects piles them up.
-            return self.last_turn_seconds
-        if self.is_suspect:
-            return SHORT_TURN_SECONDS_MAX
-        if self.streams.is_crowded():
-            return SHORT_TURN_SECONDS_MAX
-        return TURN_SECONDS_MAX
-
-    cdef end_turn(self):
-        """Stop for this turn so that other connections can continue; the rest follows later."""
-        if self.life in (LIFE_CLOSING, LIFE_STOPPED):
-            self.endpoint.loop.call_soon(self.dispatch_rest)
-        elif self.turn != TURN_OVER:
-            become(&self.turn, TURN_OVER)
-            if not self.is_clogged:
-                self.transport.pause_reading()
-            self.endpoint.loop.call_soon(self.begin_turn)
+        dispatch(self)
 
     def begin_turn(self):
         """Deliver more events; read from the socket again once all are delivered."""
@@ -550,81 +394,7 @@ cdef class Session:
         if self.rest is not None and self.turn != TURN_OVER:
             rest, self.rest = self.rest, None
             self.data_received(rest)
-            self.end_turn()  # or the loop would read from the socket in this same turn
-
-    cdef start_unary(self, Stream call):
-        """A complete request: call its handler, unless the call is over."""
-        if is_over(call):
-            call.settle()
-            return
-        if call.compressed and not call.maybe_inflate_request():
-            return
-        call.start_running()
-        try:
-            call.method.handler(call)
-        except EtcdError as error:
-            call.fail(error.code, error.text)
-        except Exception as error:
-            self.endpoint.hooks.failed(call, error)
-
-    cdef deliver(self, Stream call, uint32_t events):
-        """Deliver all events except a plain unary request, in their required order."""
-        try:
-            if events & EVENT_OPEN:
-                self.open_call(call)
-            if events & EVENT_MESSAGES:
-                self.deliver_messages(call)
-            if events & EVENT_REQUEST:
-                self.start_unary(call)
-            if events & EVENT_REFUSED and not is_over(call):
-                self.endpoint.hooks.refused(call)
-            if events & EVENT_DRAIN and call.handler is not None and not is_closed(call):
-                call.handler.on_drain()
-        except EtcdError as error:
-            if is_over(call):
-                self.endpoint.hooks.failed(call, error)
-            else:
-                call.fail(error.code, error.text)
-        except Exception as error:
-            self.endpoint.hooks.failed(call, error)
-        if events & EVENT_CLOSE and call.handler is not None and not (call.reading_paused and call.inbox):
-            # Break the reference cycle here: otherwise both would wait for the garbage collector, which runs rarely.
-            handler, call.handler = call.handler, None
-            try:
-                handler.on_close(call.error)
-            except Exception as error:
-                self.endpoint.hooks.failed(call, error)
-            call.stop_running()
-
-    cdef open_call(self, Stream call):
-        if is_closed(call):
-            return
-        call.start_running()
-        try:
-            call.handler = self.bridge(call) if call.plain else call.method.handler(call)
-        finally:
-            if call.handler is None:
-                call.stop_running()
-
-    cdef deliver_messages(self, Stream call):
-        """Deliver the queued messages, return their window one by one, and stop if the handler pauses."""
-        cdef size_t size
-        while call.inbox and not call.reading_paused and call.handler is not None:
-            message, compressed = call.inbox.pop(0)
-            size = PyBytes_GET_SIZE(message) + (0 if call.plain else 5)
-            if not is_gone(call):
-                call.count_input(-<ssize_t>size)
-            if wants_more(call):
-                message = call.inflated(message, compressed)
-                if message is not None:
-                    call.handler.on_message(message)
-            if self.h2 != NULL and not is_gone(call):
-                nghttp2_session_consume_stream(self.h2, call.id, size)
-        if call.input_state == INPUT_ENDING and not call.inbox and not call.reading_paused and call.handler is not None:
-            become(&call.input_state, INPUT_OVER)
-            if wants_more(call):
-                call.handler.on_end()
-        self.mark_dirty()
+            end_turn(self)  # or the loop would read from the socket in this same turn
 
     # ---- client
 
@@ -655,7 +425,7 @@ cdef class Session:
         call.streaming = message is None
         if message is not None:
             become(&call.output_state, OUTPUT_ENDED)
-            call.queue_message(message)
+            queue_message(call, message)
         provider.source.ptr = <void *>call
         provider.read_callback = on_read
         stream_id = nghttp2_submit_request(self.h2, NULL, fields, count, &provider, <void *>call)
@@ -687,13 +457,6 @@ cdef class Session:
                                    ("open", self.open_streams, count)):
             if mine != theirs:
                 raise InvariantError(f"session counts {mine} {name}, its streams {theirs}")
-
-
-cdef bint wants_more(Stream call):
-    """A server's handler gets nothing after its answer; a client's gets all that arrived before the end."""
-    if call.session.endpoint.server:
-        return not is_over(call)
-    return not is_closed(call) or (is_gone(call) and not call.error)
 
 
 cdef int socket_fd(transport):
