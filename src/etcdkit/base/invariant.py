@@ -1,5 +1,7 @@
 """Errors that stop the member: a violated invariant, or a disk that failed or returned wrong data."""
 
+from collections.abc import Container, Mapping
+
 
 class InvariantError(AssertionError):
     """Our bug, or wrong data from the disk. Do not catch it to go on: the member must stop.
@@ -41,3 +43,9 @@ class MemberRemoved(Exception):
 
     def __init__(self) -> None:
         super().__init__("the member has been permanently removed from the cluster")
+
+
+def change_state[StateT](next_states: Mapping[StateT, Container[StateT]], state: StateT, new_state: StateT) -> StateT:
+    """Return `new_state`, which the table must list as a successor of `state`."""
+    assert new_state in next_states[state], f"{state} cannot become {new_state}"
+    return new_state

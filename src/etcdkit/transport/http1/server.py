@@ -36,6 +36,7 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol, RequestResp
 from uvicorn.server import ServerState
 
 from etcdkit.base.host import socket_options
+from etcdkit.base.invariant import change_state
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.http import SMALL_BODY_BYTES, STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.gil import yield_to_threads
@@ -64,16 +65,38 @@ PARSE_SECONDS_MAX: Final = 0.0005
 KEEP_ALIVE_SECONDS: Final = 300
 # How long a client that has shut down its sending side may wait for the next part of its response.
 HALF_CLOSED_SECONDS: Final = 1.0
-# Python's clients send a head and its body in two writes. So long, a plain head waits for a small body.
+# Python's clients send a head and its body in two writes. A plain head waits this long for a small body.
 BODY_WAIT_SECONDS: Final = 0.05
 
-ANSWERS: Final = {
+_ERROR_RESPONSES: Final = {
     400: b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 15\r\n\r\n400 Bad Request",
     408: b"HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
     413: b"HTTP/1.1 413 Request Entity Too Large\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s"
     % (len(BODY_TOO_LARGE_TEXT), BODY_TOO_LARGE_TEXT),
     431: b"HTTP/1.1 431 Request Header Fields Too Large\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
 }
+
+# A connection's states: where its parser is, and how it ends.
+PARSER_IDLE: Final = "parser idle"  # between two requests
+PARSER_IN_HEAD: Final = "parser in head"
+PARSER_REPEATING: Final = "parser repeating"  # it gets the head again, without its upgrade header
+PARSER_IN_BODY: Final = "parser in body"
+LIFE_OPEN: Final = "life open"
+LIFE_HALF_CLOSED: Final = "life half closed"  # the client has shut down its sending side, and waits for responses
+LIFE_CLOSING: Final = "life closing"  # it closes after the plain response in progress
+LIFE_STOPPED: Final = "life stopped"  # refused, lost, or given to a WebSocket: nothing more is parsed
+
+_NEXT_STATES: Final = {
+    PARSER_IDLE: (PARSER_IN_HEAD,),
+    PARSER_IN_HEAD: (PARSER_REPEATING, PARSER_IN_BODY),
+    PARSER_REPEATING: (PARSER_IN_HEAD,),
+    PARSER_IN_BODY: (PARSER_IDLE,),
+    LIFE_OPEN: (LIFE_HALF_CLOSED, LIFE_CLOSING, LIFE_STOPPED),
+    LIFE_HALF_CLOSED: (LIFE_CLOSING, LIFE_STOPPED),
+    LIFE_CLOSING: (LIFE_STOPPED,),
+    LIFE_STOPPED: (LIFE_STOPPED,),
+}
+_change: Final = partial(change_state, _NEXT_STATES)
 
 
 class HttpServer:
@@ -197,20 +220,16 @@ class GuardedHttp(HttpToolsProtocol):
         # Not by Config(access_log=False), which empties the logger of a host program that uses uvicorn, too.
         self.access_log = False
         self._server = server
-        self._in_head = True
-        self._is_between_requests = True
+        self._parser_state = PARSER_IDLE
+        self._life = LIFE_OPEN
         self._in_first_line = False
         self._head_bytes = 0
         self._body_bytes = 0
         self._bytes_after_head = 0
-        self._cut_off = False
         self._rest = b""  # bytes that were read but not parsed yet: for the loop's next turns
         self._held_head = b""  # see BODY_WAIT_SECONDS
         self._wait_limit = Deadline(loop)  # for the rest of a head, the body of a held one, or the next request
         self._is_head_timed = False
-        self._must_repeat_head = False  # feed the head again, without its upgrade header
-        self._is_half_closed = False
-        self._must_close = False  # after the plain reply in progress
         self._half_closed_timer: asyncio.TimerHandle | None = None
         self._memory: HttpFlow | None = None
         self._running: RequestResponseCycle | None = None  # the request whose response is in progress
@@ -256,7 +275,7 @@ class GuardedHttp(HttpToolsProtocol):
 
     def _drop_references(self) -> None:
         """Break the reference cycles through this object: the garbage collector runs too rarely to free it."""
-        self._cut_off = True
+        self._life = _change(self._life, LIFE_STOPPED)
         self._wait_limit.close()
         del self.parser
         self.pipeline.clear()
@@ -271,8 +290,9 @@ class GuardedHttp(HttpToolsProtocol):
             or bool(self._rest)
             or (self.cycle is not None and not self.cycle.response_complete and not self.cycle.more_body)
         )
-        if is_due and not self._is_half_closed:
-            self._is_half_closed = True
+        if is_due and self._half_closed_timer is None:
+            if self._life == LIFE_OPEN:
+                self._life = _change(self._life, LIFE_HALF_CLOSED)
             self._plain_reply.on_finished = self._after_plain_reply
             self._start_half_closed_timer()
         return is_due
@@ -293,14 +313,14 @@ class GuardedHttp(HttpToolsProtocol):
             return
         if self._held_head:
             data, self._held_head = self._held_head + data, b""
-        if self._is_between_requests and self._serve_plainly(data):
+        if self._parser_state == PARSER_IDLE and self._serve_plainly(data):
             return
         if self._rest:
             self._rest += data  # reading was resumed meanwhile
             self.transport.pause_reading()
             return
         at, until = 0, monotonic() + PARSE_SECONDS_MAX
-        while at < len(data) and not self._cut_off and not self.transport.is_closing():
+        while at < len(data) and self._life != LIFE_STOPPED and not self.transport.is_closing():
             piece = data[at : at + PIECE_BYTES] if len(data) > PIECE_BYTES else data
             at += len(piece)
             self._feed(piece)
@@ -362,13 +382,13 @@ class GuardedHttp(HttpToolsProtocol):
         self._rest += data
         if len(self._rest) > HEAD_BYTES_MAX:
             if self._plain_reply.is_streamed:  # it may never end, and a disconnect would stay unnoticed as long
-                self._cut_off = True
+                self._life = _change(self._life, LIFE_STOPPED)
                 self.transport.abort()
             else:
                 self.transport.pause_reading()
 
     def _after_plain_reply(self) -> None:
-        if self._must_close or (self._is_half_closed and not self._rest):
+        if self._life == LIFE_CLOSING or (self._life == LIFE_HALF_CLOSED and not self._rest):
             self._out.close()
         elif self._rest:
             self.loop.call_soon(self._go_on)
@@ -381,16 +401,16 @@ class GuardedHttp(HttpToolsProtocol):
             return not self._plain_reply.is_streamed
         if self.cycle is not None and not self.cycle.response_complete:
             return not is_ignored(self.url)
-        return not self._is_between_requests
+        return self._parser_state != PARSER_IDLE
 
     def shutdown(self) -> None:
         """Close now, or after the response in progress."""
         self._release_head()
-        if self._plain_reply.is_open:
-            self._must_close = True
-            self._plain_reply.on_finished = self._after_plain_reply
-        else:
+        if not self._plain_reply.is_open:
             super().shutdown()
+        elif self._life in (LIFE_OPEN, LIFE_HALF_CLOSED):
+            self._life = _change(self._life, LIFE_CLOSING)
+            self._plain_reply.on_finished = self._after_plain_reply
 
     def _go_on(self) -> None:
         rest, self._rest = self._rest, b""
@@ -401,8 +421,8 @@ class GuardedHttp(HttpToolsProtocol):
             self.transport.resume_reading()
 
     def _feed(self, piece: bytes) -> None:
-        if self._in_head:
-            if self._is_between_requests or self._in_first_line:
+        if self._parser_state != PARSER_IN_BODY:
+            if self._parser_state == PARSER_IDLE or self._in_first_line:
                 self._in_first_line = b"\n" not in piece
                 piece = mend_first_line(piece)
             self._head_bytes += len(piece)
@@ -416,7 +436,7 @@ class GuardedHttp(HttpToolsProtocol):
             return self._cut(431)
         if len(self.pipeline) > PIPELINED_MAX:
             return self._cut(413)
-        if not self._in_head or self._head_bytes == 0:
+        if self._parser_state == PARSER_IN_BODY or self._head_bytes == 0:
             self._stop_timers()
         elif not self._is_head_timed:
             self._start_head_timer()
@@ -429,11 +449,10 @@ class GuardedHttp(HttpToolsProtocol):
             except httptools.HttpParserError:
                 return self._cut(400)
             except httptools.HttpParserUpgrade as upgrade:
-                if not self._must_repeat_head:
+                if self._parser_state != PARSER_REPEATING:
                     self._release_buffered()  # this protocol hears no more of the connection
                     self.handle_websocket_upgrade()
                     return self._drop_references()
-                self._must_repeat_head = False
                 piece = self._head_without_upgrade() + piece[upgrade.args[0] :]
 
     def _head_without_upgrade(self) -> bytes:
@@ -445,7 +464,7 @@ class GuardedHttp(HttpToolsProtocol):
     # ---- callbacks of the parser
 
     def on_message_begin(self) -> None:
-        self._is_between_requests = False
+        self._parser_state = _change(self._parser_state, PARSER_IN_HEAD)
         super().on_message_begin()
 
     def on_headers_complete(self) -> None:
@@ -453,10 +472,10 @@ class GuardedHttp(HttpToolsProtocol):
             raise httptools.HttpParserError("bad escape in the path")
         if self.parser.should_upgrade() and not self._should_upgrade():
             # CONNECT is different: it has no upgrade header that could be removed.
-            self._must_repeat_head = any(name == b"upgrade" for name, _ in self.headers)
-            if self._must_repeat_head:
+            if any(name == b"upgrade" for name, _ in self.headers):
+                self._parser_state = _change(self._parser_state, PARSER_REPEATING)
                 return
-        self._in_head = False
+        self._parser_state = _change(self._parser_state, PARSER_IN_BODY)
         self._head_bytes = 0
         self._body_bytes = 0
         self._bytes_after_head = 0
@@ -469,14 +488,13 @@ class GuardedHttp(HttpToolsProtocol):
         self._body_bytes += len(body)
         if self._body_bytes > self._server.body_bytes_max:
             self._cut(413)
-        if not self._cut_off:
+        if self._life != LIFE_STOPPED:
             super().on_body(body)
 
     def on_message_complete(self) -> None:
-        if self._must_repeat_head:
+        if self._parser_state == PARSER_REPEATING:
             return
-        self._in_head = True
-        self._is_between_requests = True
+        self._parser_state = _change(self._parser_state, PARSER_IDLE)
         self._head_bytes = 0
         self._body_bytes = 0
         self._bytes_after_head = 0
@@ -517,18 +535,18 @@ class GuardedHttp(HttpToolsProtocol):
             self.flow.resume_reading()
             if not self._is_head_timed:
                 self._wait_limit.set(KEEP_ALIVE_SECONDS, self._out.close)
-        if self._is_half_closed and self.cycle.response_complete:
+        if self._life == LIFE_HALF_CLOSED and self.cycle.response_complete:
             self._out.close()
 
     # ---- closing
 
     def _cut(self, status: int) -> None:
         """Send an error response, unless one is already in progress, and close the connection."""
-        if self._cut_off:
+        if self._life == LIFE_STOPPED:
             return
-        self._cut_off = True
+        self._life = _change(self._life, LIFE_STOPPED)
         if self.cycle is None or self.cycle.response_complete or not self.cycle.response_started:
-            self._out.write(ANSWERS[status])
+            self._out.write(_ERROR_RESPONSES[status])
         self._out.close()
 
     def _start_head_timer(self) -> None:

@@ -7,7 +7,10 @@ its keepalive.
 Some states occur only in the binding: nghttp2 acts on a frame when it sends it, and h2 when the frame is queued.
 """
 
+from functools import partial
 from typing import Final
+
+from etcdkit.base.invariant import change_state
 
 # ---- a call
 
@@ -86,9 +89,4 @@ NEXT_STATES: Final[frozendict[str, tuple[str, ...]]] = frozendict({
     KEEPALIVE_HEARD: (KEEPALIVE_HEARD, KEEPALIVE_SILENT),
     KEEPALIVE_PINGED: (KEEPALIVE_HEARD,),
 })  # fmt: skip
-
-
-def change(state: str, new_state: str) -> str:
-    """Return `new_state`, which must be a legal successor of `state`."""
-    assert new_state in NEXT_STATES[state], f"{state} cannot become {new_state}"
-    return new_state
+change: Final = partial(change_state, NEXT_STATES)

@@ -9,18 +9,20 @@ separate connections for the two.
 Rules
   * Request line and head are at most 64 KiB and must arrive within 10 s: httptools has no limit of its own.
   * An idle connection is closed after the read timeout, as in etcd.
-  * One request at a time: if more arrives before the answer, the connection is closed after the answer.
-  * An answer before the request's end (a refusal) ends the connection. Further bytes are read and dropped for a moment:
-    unread bytes would cause a TCP reset, which could overtake the answer.
+  * One request at a time: if more arrives before the response, the connection is closed after the response.
+  * A response before the request's end (a refusal) ends the connection. More bytes are read and dropped for a moment:
+    unread bytes would cause a TCP reset, which could overtake the response.
 """
 
 import asyncio
 from collections.abc import Callable, Sequence
+from functools import partial
 from http import HTTPStatus
 from typing import Final, Protocol
 
 import httptools
 
+from etcdkit.base.invariant import change_state
 from etcdkit.transport.http1.plain import date_line
 from etcdkit.transport.mux import ProtocolServer
 from etcdkit.transport.peer.stream_kind import STREAM_PREFIX
@@ -32,9 +34,29 @@ LINGER_SECONDS: Final = 0.5
 OWN_PATHS: Final = (b"/raft", b"/raft/snapshot", b"/raft/snapshot/native", b"/raft/repair", b"/raft/probing")
 TEXT: Final = "text/plain; charset=utf-8"
 
+# A connection's states: how much of the current request has arrived, and what was written.
+REQUEST_NONE: Final = "request none"  # or its path is not complete yet
+REQUEST_IN_HEAD: Final = "request in head"
+REQUEST_IN_BODY: Final = "request in body"
+REQUEST_COMPLETE: Final = "request complete"
+RESPONSE_DUE: Final = "response due"  # also after a response, if another request may follow
+RESPONSE_STREAMING: Final = "response streaming"  # it has no end
+RESPONSE_LAST: Final = "response last"  # it is written; input is dropped for LINGER_SECONDS
+
+_NEXT_STATES: Final = {
+    REQUEST_NONE: (REQUEST_IN_HEAD,),
+    REQUEST_IN_HEAD: (REQUEST_IN_BODY,),
+    REQUEST_IN_BODY: (REQUEST_COMPLETE,),
+    REQUEST_COMPLETE: (REQUEST_NONE,),
+    RESPONSE_DUE: (RESPONSE_STREAMING, RESPONSE_LAST),
+    RESPONSE_STREAMING: (),
+    RESPONSE_LAST: (),
+}
+_change: Final = partial(change_state, _NEXT_STATES)
+
 
 class Handler(Protocol):
-    """Handles one request. It may answer at any time; after the answer only `on_lost` is called."""
+    """Handles one request. It may answer at any time; after the response only `on_lost` is called."""
 
     def on_body(self, data: bytes) -> None: ...
     def on_end(self) -> None: ...
@@ -78,18 +100,18 @@ class PeerConnection(asyncio.Protocol):
         self._loop = world.loop
         self.transport: asyncio.Transport
         self._start = b""  # Of a request whose path is not complete yet.
-        self._parser: httptools.HttpRequestParser | None = None  # Invariant: None between requests.
+        self._parser: httptools.HttpRequestParser | None = None  # Invariant: None <=> REQUEST_NONE.
         self._handler: Handler | None = None
         self._url = bytearray()
         self._headers: dict[str, str] = {}
         self._pieces: list[bytes] = []
         self._head_bytes = 0
-        self._is_head_done = self._is_done = self._is_answered = False
-        self._must_close = False
-        self._is_lingering = self._is_streaming = self._is_paused = False
+        self._request_state = REQUEST_NONE
+        self._response_state = RESPONSE_DUE
+        self._must_close = self._is_paused = False
         self._heard_at = self._begun_at = 0.0
         self._timer: asyncio.TimerHandle | None = None
-        self.own_headers: Sequence[tuple[str, str]] = ()  # Sent with every answer to the current request.
+        self.own_headers: Sequence[tuple[str, str]] = ()  # Sent with every response to the current request.
 
     # ---- callbacks of the event loop
 
@@ -101,10 +123,10 @@ class PeerConnection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         self._heard_at = self._loop.time()
-        if self._is_lingering or self._is_streaming:
+        if self._response_state != RESPONSE_DUE:
             return
-        if self._is_done:
-            # More bytes arrived before the answer to the current request.
+        if self._request_state == REQUEST_COMPLETE:
+            # More bytes arrived before the response to the current request.
             self._must_close = True
             return
         if self._parser is not None:
@@ -118,6 +140,7 @@ class PeerConnection(asyncio.Protocol):
             return
         start, self._start = self._start, b""
         if is_own:
+            self._request_state = _change(self._request_state, REQUEST_IN_HEAD)
             self._parser = httptools.HttpRequestParser(self)
             self._feed(self._parser, start)
         else:
@@ -135,23 +158,27 @@ class PeerConnection(asyncio.Protocol):
     # ---- reading
 
     def _feed(self, parser: httptools.HttpRequestParser, data: bytes) -> None:
-        if not self._is_head_done:
+        if self._request_state == REQUEST_IN_HEAD:
             self._head_bytes += len(data)
         try:
             parser.feed_data(data)
-        except httptools.HttpParserError:
+        except httptools.HttpParserError, httptools.HttpParserUpgrade:
             self._refuse_bytes(400)
             return
-        if not self._is_head_done:
+        if self._request_state == REQUEST_IN_HEAD:
             if self._head_bytes > HEAD_BYTES_MAX:
                 self._refuse_bytes(431)
             return
-        if self._handler is None and not self._is_answered:
+        if self._handler is None:
             self._begin(parser)
         pieces, self._pieces = self._pieces, []
-        if pieces and self._handler is not None and not self._is_answered:
+        if pieces and self._handler is not None and self._response_state == RESPONSE_DUE:
             self._handler.on_body(pieces[0] if len(pieces) == 1 else b"".join(pieces))
-        if self._is_done and self._handler is not None and not self._is_answered:
+        if (
+            self._request_state == REQUEST_COMPLETE
+            and self._handler is not None
+            and self._response_state == RESPONSE_DUE
+        ):
             self._handler.on_end()
 
     def _begin(self, parser: httptools.HttpRequestParser) -> None:
@@ -168,11 +195,8 @@ class PeerConnection(asyncio.Protocol):
 
     def _refuse_bytes(self, status: int) -> None:
         """The bytes are not valid HTTP, or over a limit."""
-        if not self._is_answered:
-            self._must_close = True
-            self.answer(status, HTTPStatus(status).phrase)
-        else:
-            self.transport.abort()
+        self._must_close = True
+        self.answer(status, HTTPStatus(status).phrase)
 
     def pause(self) -> None:
         """Stop reading until `resume`. This time does not count as idle."""
@@ -189,31 +213,32 @@ class PeerConnection(asyncio.Protocol):
     # ---- callbacks of the parser: they only store what they get
 
     def on_url(self, url: bytes) -> None:
-        if not self._is_done:
+        if self._request_state != REQUEST_COMPLETE:
             self._url += url
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        if not self._is_done:
+        if self._request_state != REQUEST_COMPLETE:
             self._headers[name.decode("latin-1").lower()] = value.decode("latin-1")
 
     def on_headers_complete(self) -> None:
-        if not self._is_head_done and self._parser is not None:
-            self._is_head_done = True
+        if self._request_state == REQUEST_IN_HEAD and self._parser is not None:
+            self._request_state = _change(self._request_state, REQUEST_IN_BODY)
             # Must be read here: the parser forgets it when it returns.
             self._must_close = self._must_close or not self._parser.should_keep_alive()
 
     def on_body(self, body: bytes) -> None:
-        if not self._is_done:
+        if self._request_state != REQUEST_COMPLETE:
             self._pieces.append(body)
 
     def on_message_begin(self) -> None:
-        if self._is_done:
+        if self._request_state == REQUEST_COMPLETE:
             self._must_close = True
 
     def on_message_complete(self) -> None:
-        self._is_done = True
+        if self._request_state != REQUEST_COMPLETE:  # else it is a pipelined request, which is dropped
+            self._request_state = _change(self._request_state, REQUEST_COMPLETE)
 
-    # ---- answering
+    # ---- responses
 
     def answer(
         self,
@@ -223,50 +248,49 @@ class PeerConnection(asyncio.Protocol):
         content_type: str = TEXT,
         headers: Sequence[tuple[str, str]] = (),
     ) -> None:
-        """Write the whole answer. A str is an error text and gets a newline at its end, as Go's http.Error adds one."""
-        if self._is_answered or self.transport.is_closing():
+        """Write the whole response. A str is an error text and gets a final newline, as in Go's http.Error."""
+        if self._response_state != RESPONSE_DUE or self.transport.is_closing():
             return
-        self._is_answered = True
+        is_last = self._must_close or self._request_state != REQUEST_COMPLETE
         extra = [*self.own_headers, *headers]
         if isinstance(body, str):
             body = body.encode() + b"\n"
             extra.append(("X-Content-Type-Options", "nosniff"))
         if status != 204:
             extra += [("Content-Type", content_type), ("Content-Length", str(len(body)))]
-        if self._must_close or not self._is_done:
+        if is_last:
             extra.append(("Connection", "close"))
-        is_head = self._parser is not None and self._is_head_done and self._parser.get_method() == b"HEAD"
-        self.transport.write(response_head(status, extra) + (b"" if is_head else body))
-        self._finish()
+        if self._parser is not None and self._request_state != REQUEST_IN_HEAD and self._parser.get_method() == b"HEAD":
+            body = b""
+        self.transport.write(response_head(status, extra) + body)
+        self._handler = None
+        if is_last:
+            self._linger()
+        else:
+            self._reset()
 
     def stream(self) -> None:
-        """Write the head of an endless answer; the owner of the stream then writes the chunks to the transport."""
-        self._is_answered = self._is_streaming = True
+        """Write the head of an endless response; the owner of the stream then writes the chunks to the transport."""
+        self._response_state = _change(self._response_state, RESPONSE_STREAMING)
         self.transport.write(response_head(200, [*self.own_headers, ("Transfer-Encoding", "chunked")]))
 
     def abort(self) -> None:
         self.transport.abort()
 
-    def _finish(self) -> None:
-        """The answer is written: continue with the next request, or close."""
-        self._handler = None
-        if self._must_close or not self._is_done:
-            self._is_lingering = True
-            self.resume()
-            self._watch(LINGER_SECONDS)
-        else:
-            self._reset()
+    def _linger(self) -> None:
+        self._response_state = _change(self._response_state, RESPONSE_LAST)
+        self.resume()
+        self._watch(LINGER_SECONDS)
 
     def _reset(self) -> None:
         """Prepare for the next request."""
+        self._request_state = _change(self._request_state, REQUEST_NONE)
         self._parser = None
-        self._handler = None
         self._url.clear()
         self._headers = {}
         self.own_headers = ()
         self._pieces = []
         self._head_bytes = 0
-        self._is_head_done = self._is_done = self._is_answered = False
         self._heard_at = self._begun_at = self._loop.time()
 
     def _hand_over(self, start: bytes) -> None:
@@ -287,17 +311,17 @@ class PeerConnection(asyncio.Protocol):
     def _look(self) -> None:
         """Close an idle connection."""
         self._timer = None
-        if self._is_lingering:
+        if self._response_state == RESPONSE_LAST:
             self.transport.abort()
             return
-        if self._is_streaming:
+        if self._response_state == RESPONSE_STREAMING:
             return
         now, timeout = self._loop.time(), self._world.timeouts.read_seconds
-        is_ours = self._is_paused or self._is_done
+        is_ours = self._is_paused or self._request_state == REQUEST_COMPLETE
         if not is_ours and now - self._heard_at >= timeout:
             self.transport.abort()
             return
-        is_in_head = bool(self._start) or (self._parser is not None and not self._is_head_done)
+        is_in_head = bool(self._start) or self._request_state == REQUEST_IN_HEAD
         if is_in_head and now - self._begun_at >= HEAD_SECONDS_MAX:
             self.transport.abort()
             return

@@ -72,8 +72,9 @@ def test_what_comes_behind_an_unanswered_request_ends_the_connection(tmp_path: P
         (b"POST /raft HTTP/1.1\r\nX: " + b"x" * (HEAD_BYTES_MAX + 1), 431),
         (b"POST /raft HTTP/1.1\r\n" + b"garbage\r\n\r\n", 400),
         (b"POST /raft HTTP/9\r\n\r\n", 400),
+        (b"POST /raft HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n", 400),
     ],
-    ids=["head", "header", "version"],
+    ids=["head", "header", "version", "upgrade"],
 )
 def test_bytes_that_are_no_request_are_refused(tmp_path: Path, data: bytes, status: int) -> None:
     async def body() -> None:
