@@ -1,6 +1,11 @@
-"""A value that is made from TLS files, and made again when one of them changes. If that fails, the last one stays.
+"""Reloads TLS files, for members and clients: a value is made from them, and made again when one of them changes.
 
-Threads share it without a lock, which a fork could leave taken. At worst, two of them make the same value.
+Rules
+  * If a file is missing, half written or not usable, the last good value stays in use, with one warning per change.
+  * The key pair is one value, and the CA file another: a broken key does not keep a removed CA trusted.
+  * A context in use is never changed: a CA could not be removed from it, and old sessions would resume. New values lead
+    to a new context.
+  * Threads share a value without a lock, which a fork could leave taken. At worst, two of them make the same value.
 """
 
 import os

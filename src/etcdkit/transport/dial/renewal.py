@@ -4,19 +4,15 @@
     context = make(files.first)
     files.follow(context, make)
 
-Rules
-  * A context in use is never changed, because a CA could not be removed from it. Changed files lead to a new one.
-  * If a file is missing, half written or not usable, the last good one stays in use. The CA file and the key pair
-    count separately: a broken key does not keep a removed CA trusted.
-  * A pipe is read only once. So is a descriptor's path: after a `close`, its number belongs to another file.
-  * There is no lock, as in `from_files`.
+`from_files` has the rules, which members follow too. Besides, a pipe is read only once. So is a descriptor's path:
+after a `close`, its number belongs to another file.
 """
 
 import os
 import re
 import ssl
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Sequence
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from etcdkit.base.certificates.pem import PEM_BYTES_MAX, PemFile, check_encoding, read_blocks, read_pem
@@ -36,72 +32,78 @@ class ClientPems(NamedTuple):
     authorities: PemFile | None
 
 
+type _Pems = tuple[PemFile | None, ...]
+
+
 class ClientFiles:
     def __init__(self, *, ca: str, cert: str, key: str, warn: Callable[[str], None]) -> None:
         """Read the files. Raise OSError."""
-        self._warn = warn
-        self._files = [_File(path, self._report) if path else None for path in (cert, key, ca)]
-        self.first = self._read()
-        self._in_use: tuple[ClientPems, ssl.SSLContext | None] = (self.first, None)
-        self._refused: ClientPems | None = None
+
+        def report(error: Exception) -> None:
+            warn(f"cannot use a changed TLS file, so the last good one stays in use: {error}")
+
+        self._make: Callable[[ClientPems], ssl.SSLContext | None]
+        self._pair: _Files = _Files((cert, key), lambda new: self._make(ClientPems(*new, *self._cas.last)), report)
+        self._cas: _Files = _Files((ca,), lambda new: self._make(ClientPems(*self._pair.last, *new)), report)
+        self.first = self._get()
 
     def follow(self, context: ssl.SSLContext, make: Callable[[ClientPems], ssl.SSLContext]) -> None:
         """After a change, `make` replaces `context` for new connections. It may raise OSError, and must not prompt."""
-        set_successor(context, partial(self._find_successor, make))
 
-    def _find_successor(self, make: Callable[[ClientPems], ssl.SSLContext]) -> ssl.SSLContext | None:
-        old, context = self._in_use
-        new = self._read()
-        if new == old:
-            return context
-        only_cas, only_pair = old._replace(authorities=new.authorities), new._replace(authorities=old.authorities)
-        for contents in dict.fromkeys(each for each in (new, only_cas, only_pair) if each != old):
-            try:
-                with fork_lock():  # it loads certificates
-                    context = make(contents)
-            except OSError as error:
-                self._refuse(new, old, error)
-            else:
-                self._in_use = contents, context
-                break
-        return context
+        @lru_cache(maxsize=2)  # the context that has checked the changed files is then used
+        def make_successor(contents: ClientPems) -> ssl.SSLContext | None:
+            if contents == self.first:
+                return None
+            with fork_lock():  # it loads certificates
+                return make(contents)
 
-    def _read(self) -> ClientPems:
-        return ClientPems(*(file.get() if file else None for file in self._files))
+        self._make = make_successor
+        set_successor(context, lambda: make_successor(self._get()))
 
-    def _refuse(self, new: ClientPems, old: ClientPems, error: OSError) -> None:
-        if new == self._refused:
-            return
-        self._refused = new
-        paths = ", ".join(str(file.path) for file in new if file and file not in old)
-        # OpenSSL gives no reason if it cannot decode a block.
-        reason = handshake_reason(error) if getattr(error, "reason", None) else "malformed, or has another password"
-        self._report(f"{paths}: {reason}")
-
-    def _report(self, cause: object) -> None:
-        self._warn(f"cannot use a changed TLS file, so the last good one stays in use: {cause}")
+    def _get(self) -> ClientPems:
+        return ClientPems(*self._pair.get(), *self._cas.get())
 
 
-class _File:
-    """The last complete content of one file."""
+class _Files(FromFiles[_Pems]):
+    """Files that are replaced only together. `check` gets changed contents, and raises OSError if they are unusable."""
 
-    def __init__(self, path: str, warn: Callable[[Exception], None]) -> None:
-        self._given = path
-        # A daemon changes its directory later. Links stay unresolved, because Kubernetes swaps them.
-        self._path = path if os.path.isabs(path) else os.path.join(os.getcwd(), os.fsdecode(path))
-        can_reload = os.path.isfile(path) and not _DESCRIPTOR.fullmatch(os.fsdecode(path))
-        self._content: FromFiles[PemFile] = FromFiles([self._path] if can_reload else [], self._read, warn)
+    def __init__(self, given: Sequence[str], check: Callable[[_Pems], object], warn: Callable[[Exception], None]):
+        super().__init__([_find_lasting_path(path) for path in given], self._read, warn)
+        self._given = given
+        self._check = check
 
-    def get(self) -> PemFile:
-        return self._content.get()
+    @property
+    def last(self) -> _Pems:
+        assert self.value is not None
+        return self.value
 
-    def _read(self) -> PemFile:
-        if self._content.value is None:
-            return read_pem(self._given)
-        with open(self._path, "rb") as file:
-            content = file.read(PEM_BYTES_MAX)
-        check_encoding(content, self._path)
-        blocks = read_blocks(content)
-        if not blocks or blocks[-1] is None:
-            raise TlsFilesError(f"{self._path}: the PEM data is missing or incomplete")
-        return PemFile(self._path, b"".join(block for block in blocks if block))
+    def _read(self) -> _Pems:
+        if (old := self.value) is None:
+            return tuple(read_pem(path) if path else None for path in self._given)
+        new = tuple(_read_complete(path) if path else file for path, file in zip(self._paths, old, strict=True))
+        try:
+            self._check(new)
+        except OSError as error:
+            paths = ", ".join(str(file.path) for file in new if file)
+            # OpenSSL gives no reason if it cannot decode a block.
+            reason = handshake_reason(error) if getattr(error, "reason", None) else "malformed, or has another password"
+            raise TlsFilesError(f"{paths}: {reason}") from None
+        return new
+
+
+def _find_lasting_path(path: str) -> str:
+    """Return the path for later reads; empty if the file cannot be read again."""
+    if not os.path.isfile(path) or _DESCRIPTOR.fullmatch(os.fsdecode(path)):
+        return ""
+    # A daemon changes its directory later. Links stay unresolved, because Kubernetes swaps them.
+    return path if os.path.isabs(path) else os.path.join(os.getcwd(), os.fsdecode(path))
+
+
+def _read_complete(path: str) -> PemFile:
+    with open(path, "rb") as file:
+        content = file.read(PEM_BYTES_MAX)
+    check_encoding(content, path)
+    blocks = read_blocks(content)
+    if not blocks or blocks[-1] is None:
+        raise TlsFilesError(f"{path}: the PEM data is missing or incomplete")
+    return PemFile(path, b"".join(block for block in blocks if block))

@@ -5,11 +5,7 @@
     credentials.server_context()          for one handshake; the same object until a file changes or it is spent
 
 Rules
-  * A context in use is never changed: a CA could not be removed from it, and old sessions would resume. A changed file
-    leads to a new context.
-  * If a new key pair is not usable (half written, key and certificate do not match), the last good one stays in use;
-    that is logged once per change. The same holds for the CA file, apart from the pair: a broken key does not keep a
-    removed CA trusted. The list of revoked certificates behaves differently: see `revocation`.
+  * `dial.from_files` has the rules for changed files. The list of revoked certificates differs: see `revocation`.
   * Checking the files costs a few system calls per handshake, which takes hundreds of microseconds anyway.
   * Servers are held to the allowed names, as in etcd, and to the list of revoked certificates: a member reads raft
     messages from connections that it has opened itself.
