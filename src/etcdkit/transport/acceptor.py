@@ -18,7 +18,7 @@ from etcdkit.base.log import log_warn
 ACCEPTS_PER_TURN_MAX: Final = 32
 RETRY_SECONDS: Final = 0.1
 
-Factory = Callable[[], asyncio.BaseProtocol]
+type Factory = Callable[[], asyncio.BaseProtocol]
 
 
 class Acceptor:

@@ -27,8 +27,8 @@ from etcdkit.transport.grpc.server import GrpcServer
 from etcdkit.transport.http1.plain import BODY_BYTES_MAX, BODY_TOO_LARGE_TEXT, http_date
 from etcdkit.transport.http2.server import Session, Stream
 
-Event = MutableMapping[str, Any]
-AsgiApp = Callable[
+type Event = MutableMapping[str, Any]
+type AsgiApp = Callable[
     [MutableMapping[str, Any], Callable[[], Awaitable[Event]], Callable[[Event], Awaitable[None]]], Awaitable[None]
 ]
 

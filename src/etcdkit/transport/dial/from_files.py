@@ -11,7 +11,7 @@ Rules
 import os
 from collections.abc import Callable, Sequence
 
-FileState = tuple[int, int, int, int]
+type FileState = tuple[int, int, int, int]
 
 
 class TlsFilesError(Exception):

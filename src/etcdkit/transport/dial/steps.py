@@ -5,7 +5,7 @@ from collections.abc import Callable, Generator
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import Final
 
-Wait = tuple[socket.socket, int]  # a socket, and the event of `selectors` that the attempt waits for
+type Wait = tuple[socket.socket, int]  # a socket, and the event of `selectors` that the attempt waits for
 
 # By name, because the ssl module is only loaded if TLS is used.
 _EVENT_OF_ERROR: Final = {

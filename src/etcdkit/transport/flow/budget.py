@@ -31,7 +31,7 @@ from etcdkit.transport.flow.stalls import Stalls
 # What each connection may hold of a pool, even if that is full.
 MINIMUM_BYTES: Final = 32 * 1024
 
-Headers = Iterable[tuple[bytes, bytes]]
+type Headers = Iterable[tuple[bytes, bytes]]
 
 
 def _needs_no_user(headers: Headers) -> bool:

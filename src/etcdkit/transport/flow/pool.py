@@ -61,7 +61,7 @@ OVERTAKEN_TIMES: Final = 16
 # Grants in one turn of the event loop, which take about a millisecond.
 GRANTS_AT_ONCE_MAX: Final = 256
 
-CallSoon = Callable[[Callable[[], None]], object]
+type CallSoon = Callable[[Callable[[], None]], object]
 
 
 def _ignore_grant() -> None:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from etcdkit.transport.grpc.keepalive import Keepalive
     from etcdkit.transport.http2.client_interface import Http2Session, Http2Stream
 
-Metadata = Sequence[tuple[bytes, bytes]]
+type Metadata = Sequence[tuple[bytes, bytes]]
 
 # etcd's own clients accept responses of any size; here the limit is HTTP/2's largest window.
 ANSWER_BYTES_MAX: Final = 2**31 - 1
@@ -38,11 +38,11 @@ CONNECTION_WINDOW_BYTES: Final = 16 << 20
 USER_AGENT: Final = f"etcdkit/{RELEASE}".encode()
 
 # RFC 9113 error codes with a gRPC code of their own (gRPC's table for RST_STREAM).
-CODE_OF_RESET: Final = {0x7: UNAVAILABLE, 0x8: CANCELED, 0xB: RESOURCE_EXHAUSTED, 0xC: PERMISSION_DENIED}
+_CODE_OF_RESET: Final = {0x7: UNAVAILABLE, 0x8: CANCELED, 0xB: RESOURCE_EXHAUSTED, 0xC: PERMISSION_DENIED}
 # Older servers, such as etcd 3.5.1, give these the code Unknown. Callers must see that a timeout is one.
-CODE_OF_CONTEXT_ERROR: Final = {"context deadline exceeded": DEADLINE_EXCEEDED, "context canceled": CANCELED}
+_CODE_OF_CONTEXT_ERROR: Final = {"context deadline exceeded": DEADLINE_EXCEEDED, "context canceled": CANCELED}
 # gRPC's table for HTTP responses that are not gRPC.
-CODE_OF_HTTP_STATUS: Final = {
+_CODE_OF_HTTP_STATUS: Final = {
     b"400": INTERNAL,
     b"401": UNAUTHENTICATED,
     b"403": PERMISSION_DENIED,
@@ -160,7 +160,7 @@ def failure(call: Http2Stream) -> EtcdError | None:
         if never_processed(call):
             return never_sent()
         if call.http_status is not None and call.http_status != b"200":  # its body may be a proxy's error page
-            code = CODE_OF_HTTP_STATUS.get(call.http_status, UNKNOWN)
+            code = _CODE_OF_HTTP_STATUS.get(call.http_status, UNKNOWN)
             return EtcdError(f"unexpected HTTP status code received from server: {call.http_status.decode()}", code)
     if call.refusal == TOO_LARGE:
         sizes = f"{call.refused_value} vs. {call.session.endpoint.message_bytes_max}"
@@ -172,7 +172,7 @@ def failure(call: Http2Stream) -> EtcdError | None:
     if call.error == CONNECTION_LOST:
         return EtcdError(CONNECTION_LOST_TEXT, UNAVAILABLE)
     if call.error:
-        code = CODE_OF_RESET.get(call.error, INTERNAL)
+        code = _CODE_OF_RESET.get(call.error, INTERNAL)
         return EtcdError(f"{RESET_TEXT} with error code: {call.error}", code)
     return EtcdError(NO_TRAILERS_TEXT, INTERNAL)
 
@@ -190,7 +190,7 @@ def unary_result(call: Http2Stream) -> bytes:
     error = failure(call)
     if error is not None:
         if error.code == UNKNOWN:
-            error.code = CODE_OF_CONTEXT_ERROR.get(error.text, UNKNOWN)
+            error.code = _CODE_OF_CONTEXT_ERROR.get(error.text, UNKNOWN)
         raise error
     if call.message is None:
         raise EtcdError("the server answered OK without a message", INTERNAL)

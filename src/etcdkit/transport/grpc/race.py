@@ -19,9 +19,9 @@ STAGGER_SECONDS: Final = 0.25
 CHECK_SECONDS: Final = 0.2
 
 # It ends when it is connected, or raises OSError or UnicodeError. If it is closed before, it closes its socket.
-Steps = Generator[Wait]
+type Steps = Generator[Wait]
 # The look-up of a name does not connect: it returns the attempts for its addresses, which are started next.
-Attempt = Generator[Wait, None, list[Steps] | None]
+type Attempt = Generator[Wait, None, list[Steps] | None]
 
 
 class Race[Owner]:

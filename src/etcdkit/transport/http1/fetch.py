@@ -34,7 +34,7 @@ __all__ = ["HttpAnswer", "HttpFailed", "connect", "fetch", "server_of", "split_u
 
 # Enough for a thousand members with long URLs; other responses (hashes, leases) have a few hundred bytes.
 BODY_BYTES_MAX: Final = 1024 * 1024
-PORTS: Final = {"http": 80, "https": 443}
+_PORTS: Final = {"http": 80, "https": 443}
 # As Go's members. A request may wait for minutes, and a firewall may drop its silent connection without a word.
 KEEPALIVE_SECONDS: Final = 30
 
@@ -147,7 +147,7 @@ def server_of(parts: SplitResult) -> Url:
     """Return what `connect` needs of a URL from `split_url`."""
     if parts.scheme in SOCKET_SCHEMES:
         return Url(parts.scheme, parts.netloc, "")
-    return Url(parts.scheme, join_host_port(parts.hostname or "", parts.port or PORTS[parts.scheme]), "")
+    return Url(parts.scheme, join_host_port(parts.hostname or "", parts.port or _PORTS[parts.scheme]), "")
 
 
 @lru_cache
@@ -158,7 +158,7 @@ def split_url(url: str) -> SplitResult:
         port = parts.port
     except ValueError as error:
         raise HttpFailed(f"{url}: {error}") from None
-    if parts.scheme not in PORTS and parts.scheme not in SOCKET_SCHEMES:
+    if parts.scheme not in _PORTS and parts.scheme not in SOCKET_SCHEMES:
         raise HttpFailed(f'{url}: unsupported protocol scheme "{parts.scheme}"')
     if not parts.netloc if parts.scheme in SOCKET_SCHEMES else not parts.hostname or port == 0:
         raise HttpFailed(f"{url}: no host in request URL")

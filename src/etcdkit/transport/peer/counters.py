@@ -12,7 +12,7 @@ from typing import Final
 # peers.
 OBSERVATIONS_MAX: Final = 1_024
 
-Observation = tuple[int, float]
+type Observation = tuple[int, float]
 
 
 class PeerCounters:

@@ -50,7 +50,7 @@ PIECE_BYTES: Final = 1 << 20
 # A receiver reads nothing while it syncs a large file, and answers only when all of it is on its disk.
 PATIENCE_SECONDS: Final = 300.0
 
-OnDone = Callable[[bool], None]
+type OnDone = Callable[[bool], None]
 
 
 class SnapshotDatabase(Protocol):

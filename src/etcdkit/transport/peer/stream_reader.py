@@ -30,7 +30,7 @@ from etcdkit.transport.peer.urls import UrlPicker
 from etcdkit.transport.peer.world import World
 
 # The texts of a 412 answer, and etcd's wording for them in the log.
-MISMATCHES: Final = {
+_MISMATCHES: Final = {
     "incompatible version": "server version incompatibility",
     "cluster ID mismatch": "cluster ID mismatch",
 }
@@ -144,7 +144,7 @@ class StreamReader:
             self._world.receiver.on_removed_here()
 
     def _log_mismatch(self, body: StreamBody) -> None:
-        reason = MISMATCHES.get(body.refusal_text)
+        reason = _MISMATCHES.get(body.refusal_text)
         if body.status == 412 and reason:
             log_warn(
                 self._world.log,

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 # Go's name -> OpenSSL's name; empty: common OpenSSL builds no longer contain it.
-SUITES: Final = {
+_SUITES: Final = {
     "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": "ECDHE-ECDSA-AES128-GCM-SHA256",
     "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256": "ECDHE-RSA-AES128-GCM-SHA256",
     "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384": "ECDHE-ECDSA-AES256-GCM-SHA384",
@@ -35,25 +35,25 @@ SUITES: Final = {
     "TLS_RSA_WITH_3DES_EDE_CBC_SHA": "",
 }
 # Go's names for two suites up to 1.13; etcd accepts them, too.
-FORMER_NAMES: Final = {
+_FORMER_NAMES: Final = {
     "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305": "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
     "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305": "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
 }
 TLS13_SUITES: Final = frozenset({"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"})
 HTTP2_SUITES: Final = ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256")
 # Go uses CBC suites with SHA-256 only if they are named.
-DEFAULT_SUITES: Final = tuple(name for name, known in SUITES.items() if known and not name.endswith("_CBC_SHA256"))
+DEFAULT_SUITES: Final = tuple(name for name, known in _SUITES.items() if known and not name.endswith("_CBC_SHA256"))
 
 
 def find_unknown_suite(names: Iterable[str]) -> str | None:
     """Return the first name that etcd does not know."""
-    known = {*SUITES, *FORMER_NAMES, *TLS13_SUITES}
+    known = {*_SUITES, *_FORMER_NAMES, *TLS13_SUITES}
     return next((name for name in names if name not in known), None)
 
 
 def openssl_names(names: Iterable[str]) -> list[str]:
     """Return OpenSSL's names for those of `names` that are TLS 1.2 suites; may be empty."""
-    return [known for known in (SUITES.get(FORMER_NAMES.get(name, name)) for name in names) if known]
+    return [known for known in (_SUITES.get(_FORMER_NAMES.get(name, name)) for name in names) if known]
 
 
 def lacks_http2_suite(names: Iterable[str]) -> bool:

@@ -21,7 +21,7 @@ from etcdkit.transport.tls.credentials import Credentials, TlsFilesError
 from etcdkit.transport.tls.open_connections import OpenConnections
 
 # Opens a connection for the protocol that the given factory makes.
-_Dial = Callable[[Callable[[], TlsConnection]], Awaitable[object]]
+type _Dial = Callable[[Callable[[], TlsConnection]], Awaitable[object]]
 
 
 class HandshakeFailed(ConnectionError):

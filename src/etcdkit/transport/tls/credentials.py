@@ -50,7 +50,7 @@ from etcdkit.transport.tls.settings import TlsSettings
 if TYPE_CHECKING:
     from etcdkit.transport.tls.lenient import LenientContext
 
-VERSIONS: Final = {"TLS1.2": ssl.TLSVersion.TLSv1_2, "TLS1.3": ssl.TLSVersion.TLSv1_3}
+_VERSIONS: Final = {"TLS1.2": ssl.TLSVersion.TLSv1_2, "TLS1.3": ssl.TLSVersion.TLSv1_3}
 # As in etcd: only HTTP/2 is offered; a client that does not want it uses HTTP/1.1.
 ALPN_HTTP2: Final = ("h2",)
 
@@ -247,9 +247,9 @@ class Credentials:
 
     def _set_common(self, context: ssl.SSLContext) -> None:
         settings = self.settings
-        context.minimum_version = VERSIONS.get(settings.min_version, ssl.TLSVersion.TLSv1_2)
+        context.minimum_version = _VERSIONS.get(settings.min_version, ssl.TLSVersion.TLSv1_2)
         if settings.max_version:
-            context.maximum_version = VERSIONS[settings.max_version]
+            context.maximum_version = _VERSIONS[settings.max_version]
         context.options |= ssl.OP_NO_RENEGOTIATION
         # Some builds of Python set this, and a connection that was cut would look like one that has ended.
         context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", ssl.Options(0))  # OpenSSL 3 has it

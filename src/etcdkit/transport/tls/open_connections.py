@@ -23,7 +23,7 @@ from etcdkit.transport.tls.errors import TlsRefused
 REVIEW_SECONDS: Final = 3.0
 
 # Raises TlsRefused if the certificates of one connection are in the list, as it was last read.
-Check = Callable[[], None]
+type Check = Callable[[], None]
 
 
 class _Open:

@@ -15,12 +15,14 @@ from etcdkit.transport.tls.files import KeyPair
 
 # OpenSSL's codes.
 _EXPIRED, SMALL_KEY = 10, 67
-CURES: Final = {
-    WRONG_PURPOSE: "issue it again with keyUsage=digitalSignature and extendedKeyUsage=serverAuth,clientAuth, "
-    "from CAs that have no extendedKeyUsage or name both",
-    WRONG_NAME: "issue it again with that host in its subjectAltName",
-    SMALL_KEY: "issue it again from CAs whose RSA keys have at least 2048 bits",
-}
+CURES: Final = frozendict(
+    {
+        WRONG_PURPOSE: "issue it again with keyUsage=digitalSignature and extendedKeyUsage=serverAuth,clientAuth, "
+        "from CAs that have no extendedKeyUsage or name both",
+        WRONG_NAME: "issue it again with that host in its subjectAltName",
+        SMALL_KEY: "issue it again from CAs whose RSA keys have at least 2048 bits",
+    }
+)
 
 
 class CertificateFault(NamedTuple):

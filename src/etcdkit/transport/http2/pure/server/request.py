@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-Fields = list[tuple[bytes, bytes]]
+type Fields = list[tuple[bytes, bytes]]
 
 GRPC: Final = b"application/grpc"
 # RFC 9113 adds this to the size of each field.
