@@ -480,15 +480,15 @@ async def test_a_schedule_outlasts_a_close_and_catches_up_with_one_job(client, o
 
 @in_loop
 async def test_the_timer_tells_a_new_holder_that_its_clock_is_right(client, other):
-    queue, key, hour = client.queue("q", ttl=TTL), "q/schedules/report", 3_600_000_000
-    async with block(queue.schedule("report", "a", every=3600)):
+    queue, key, year = client.queue("q", ttl=TTL), "q/schedules/report", 365 * 86_400 * 1_000_000
+    async with block(queue.schedule("report", "a", every=timedelta(days=365))):
         pass
     cursor = json.loads(other.get(key).text)
-    # As if it was written an hour ago. The timer's end stays, so it shows that hour.
-    then = cursor["clock"] - hour
-    old = {"due": then, "next": cursor["next"] - hour, "clock": then, "runs": [[then, then]]}
+    # As if it was written a year ago. The timer's end stays, so it shows that year.
+    then = cursor["clock"] - year
+    old = {"due": then, "next": cursor["next"] - year, "clock": then, "runs": [[then, then]]}
     other.put(key, json.dumps(cursor | old))
-    async with block(queue.schedule("report", "a", every=3600)):
+    async with block(queue.schedule("report", "a", every=timedelta(days=365))):
         assert await take(queue) == "a"
     # A holder that has to ask gives up the timer.
     assert json.loads(other.get(key).text)["timer"] == cursor["timer"] != 0
