@@ -3,6 +3,7 @@
 import json
 import os
 import statistics
+import subprocess
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
@@ -102,11 +103,15 @@ def build_client(bench: Workbench) -> Path:
     return program if program.exists() else build_go_client("everyday.go", program)
 
 
-@contextmanager
-def updating(client: Path, members: Sequence[Member], log_path: Path) -> Iterator[Update]:
+def start_client(client: Path, members: Sequence[Member], log_path: Path) -> subprocess.Popen[bytes]:
     endpoints = ",".join(f"https://{member.address}" for member in members)
     with log_path.open("wb") as log:
-        process = start_process([str(client), endpoints, *members[0].access.tls_files], log=log, piped=True)
+        return start_process([str(client), endpoints, *members[0].access.tls_files], log=log, piped=True)
+
+
+@contextmanager
+def updating(client: Path, members: Sequence[Member], log_path: Path) -> Iterator[Update]:
+    process = start_client(client, members, log_path)
 
     def update(count: int, seconds: float) -> list[float]:
         assert process.stdin and process.stdout

@@ -42,18 +42,9 @@ def run_h2load(
     access: Access = OPEN,
 ) -> H2loadRun:
     """Make `requests` calls on `connections`, `streams` at a time on each, in one thread. The caller limits them."""
-    command = [
-        find_h2load(),
-        "--threads=1",
-        f"--requests={requests}",
-        f"--clients={connections}",
-        f"--max-concurrent-streams={streams}",
-        f"--data={body}",
-        "--header=content-type: application/grpc",
-        "--header=te: trailers",
-        *([f"--header=token: {access.token.decode()}"] if access.token else []),
-        f"{access.scheme}://{address}{path.decode()}",
-    ]
+    command = h2load_command(
+        address, path, body, connections=connections, streams=streams, requests=requests, access=access
+    )
     before = _children_cpu_seconds()
     with tempfile.TemporaryFile() as output:
         process = start_process(command, log=output)
@@ -69,6 +60,23 @@ def run_h2load(
     return H2loadRun(
         requests_per_second=rate, data_bytes=data_bytes, client_cpu_seconds=_children_cpu_seconds() - before
     )
+
+
+def h2load_command(
+    address: str, path: bytes, body: Path, *, connections: int, streams: int, requests: int, access: Access = OPEN
+) -> list[str]:
+    return [
+        find_h2load(),
+        "--threads=1",
+        f"--requests={requests}",
+        f"--clients={connections}",
+        f"--max-concurrent-streams={streams}",
+        f"--data={body}",
+        "--header=content-type: application/grpc",
+        "--header=te: trailers",
+        *([f"--header=token: {access.token.decode()}"] if access.token else []),
+        f"{access.scheme}://{address}{path.decode()}",
+    ]
 
 
 def parse_output(text: str, requests: int) -> tuple[float, int]:
