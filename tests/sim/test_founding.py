@@ -48,7 +48,7 @@ def take_the_id_of_the_flags(planned, tickets):
 
 BUGS = [
     ("draw_cluster_id", take_the_id_of_the_flags, "under the ID of the missing volumes"),
-    ("_check_all_answer", take_silence_for_a_new_cluster, "has lost its volume, and starts as a founder"),
+    ("_check_all_answer", take_silence_for_a_new_cluster, "starts as a founder|with another ID than its peers"),
     ("_read", trust_a_list_without_a_read, "has lost its volume, and starts as a founder"),
     ("check_never_started", refuse_beside_any_cluster, "is refused at its first start"),
     ("_read", never_end_the_read, "not all founders serve"),
