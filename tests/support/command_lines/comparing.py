@@ -70,6 +70,7 @@ def level(output: bytes) -> bytes:
     output = re.sub(rb'("environment-variable":"\w+)=[^"]*', rb"\1", output)  # only upstream shows the value
     output = re.sub(rb',"stacktrace":"[^"]*"', b"", output)
     output = re.sub(rb"\b3\.5\.(1|33)\b(?=\n)", b"VERSION", output)
+    output = re.sub(rb'("RaftIndex" : \d+\n)"RaftTerm" : \d+\n', rb"\1", output)  # 3.5.1 repeats that of the header
     output = re.sub(rb"(?s)NAME:\n.*?--write-out=\"simple\"[^\n]*\n\n", lambda page: level_help(page[0]), output)
     if b"| ENDPOINT" in output or b"ENDPOINT     | HEALTH" in output:
         # The width of a column follows the width of a duration.

@@ -10,6 +10,7 @@ from google.protobuf.message import Message
 
 from etcdkit.base.behavior import V3_6, V3_7
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
+from etcdkit.cli.common.printer.base import EndpointStatus
 from etcdkit.cli.common.printer.choice import make_printer
 from etcdkit.cli.common.printer.json import json_message
 from etcdkit.cli.common.printer.table import table_lines, wrap
@@ -21,6 +22,15 @@ def printed(name: str, response: rpc.AlarmResponse) -> bytes:
     out = io.BytesIO()
     make_printer(name, out, hex_wanted=False).alarms(response)
     return out.getvalue()
+
+
+def test_the_fields_of_a_status_have_the_term_once():
+    status = rpc.StatusResponse(header=rpc.ResponseHeader(raft_term=4), raftTerm=4)
+    out = io.BytesIO()
+
+    make_printer("fields", out, hex_wanted=False).endpoint_status([EndpointStatus("a:1", status)])
+
+    assert out.getvalue().count(b'"RaftTerm" : 4\n') == 1
 
 
 def test_alarms_in_every_format() -> None:

@@ -121,8 +121,6 @@ class FieldsPrinter(Printer):
             self._field("Leader", status.leader)
             self._field("IsLearner", status.isLearner)
             self._field("RaftIndex", status.raftIndex)
-            if not has_details:  # the header has it, too
-                self._field("RaftTerm", status.raftTerm)
             self._field("RaftAppliedIndex", status.raftAppliedIndex)
             self.line(f'"Errors" : [{" ".join(status.errors)}]')
             self.line(f'"Endpoint" : {quote_text(item.endpoint)}')
