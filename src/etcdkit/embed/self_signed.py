@@ -38,7 +38,8 @@ def ensure_self_signed(
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     cert_path, key_path = folder / CERT_NAME, folder / KEY_NAME
     if not (exists(cert_path) and exists(key_path)):
-        certificate, key = _make(hosts, years, is_for_peers=is_for_peers)
+        # An address such as :2379 has no host, and an empty name makes a certificate invalid.
+        certificate, key = _make([host for host in hosts if host], years, is_for_peers=is_for_peers)
         _write(cert_path, certificate)
         log_info(log, "created cert file", path=str(cert_path))
         _write(key_path, key)

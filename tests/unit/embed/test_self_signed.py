@@ -37,6 +37,14 @@ def test_a_strict_client_can_trust_those_of_several_members(tmp_path):
     openssl(tmp_path, "verify -x509_strict -purpose sslserver -CAfile both.pem a/cert.pem b/cert.pem")
 
 
+def test_an_address_without_a_host_adds_no_name(tmp_path):
+    cert, _ = ensure_self_signed(tmp_path, ["", *HOSTS], years=1, is_for_peers=False, log=LOG)
+
+    made = x509.load_pem_x509_certificate(Path(cert).read_bytes())
+    names = made.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    assert [str(name.value) for name in names] == HOSTS
+
+
 def test_they_are_made_once(tmp_path: Path) -> None:
     cert, _ = ensure_self_signed(tmp_path, HOSTS, years=1, is_for_peers=False, log=LOG)
     before = Path(cert).read_bytes()
