@@ -19,6 +19,8 @@ from tests.support.compat.auth_matrix import (
     OWN_PEER_URL,
     ROWS,
     Row,
+    alarm,
+    delete,
     downgrade,
     set_up,
 )
@@ -112,6 +114,24 @@ def test_a_range_is_streamed_to_whom_it_is_told(tmp_path: Path) -> None:
         player.close()
     assert codes[b"root"] == {0} and codes[b"reader"] == {0, DENIED[0]}
     assert 0 not in codes[b""] | codes[b"stranger"] | codes[b"expired"]
+
+
+def test_an_alarm_lifts_no_permission_check(tmp_path: Path) -> None:
+    """Of ours: during an alarm, 3.5.1 applies requests without the check."""
+    with start_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as server:
+        player = Player(server.endpoint)
+        set_up(player)
+        assert player.play(Step(b"root", "Maintenance/Alarm", alarm(pb.AlarmRequest.ACTIVATE))).code == 0
+        for method, request in (
+            ("KV/DeleteRange", delete(b"x")),
+            ("Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=2)),
+            ("Auth/UserGrantRole", pb.AuthUserGrantRoleRequest(user=b"both", role=b"root")),
+            ("Auth/AuthDisable", pb.AuthDisableRequest()),
+        ):
+            seen = player.play(Step(b"both", method, request))
+            assert (seen.code, seen.text) == DENIED, method
+        assert player.play(Step(b"both", "KV/DeleteRange", delete(b"a"))).code == 0
+        player.close()
 
 
 # -- downgrades that would begin

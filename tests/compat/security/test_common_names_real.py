@@ -150,10 +150,16 @@ def test_names_are_users_where_asked_for(tmp_path: Path, flags: tuple[str, ...])
         assert gateway["root", "/v3/kv/range", True][0] == 200
 
 
-def test_the_gateway_lends_its_own_name_to_nobody(tmp_path: Path) -> None:
-    """The server's certificate says root. 3.5.1 takes a nameless client without an Accept header for that."""
+def test_a_gateway_request_without_accept_has_no_user(tmp_path: Path) -> None:
+    """The server's certificate says root. Upstream knows its gateway only by that header, and without it sees root."""
+    paths = ("/v3/kv/range", "/v3beta/kv/range", "/v3/kv/put", "/v3/kv/deleterange", "/v3/auth/user/list")
     with World(tmp_path, "ours", ("--client-cert-auth", "--trusted-ca-file=AUTHORITY")) as world:
-        status, body = post(world, "", "/v3/kv/range", {})
+        for path in paths:
+            status, body = post(world, "", path, {})
+            assert (status, json.loads(body)["message"]) == (400, "etcdserver: user name is empty"), path
+            # Nor does the client's own name count.
+            status, body = post(world, "root", path, {})
+            assert status == 400 and "CommonName" in body, path
 
-    assert status == 400
-    assert json.loads(body)["message"] == "etcdserver: user name is empty"
+        token = world.founder.tokens[b"root"].decode()
+        assert post(world, "", "/v3/kv/range", {"Authorization": token})[0] == 200
