@@ -169,7 +169,7 @@ class SimulatedHost:
         self.on_created: Callable[[], None] = lambda: None  # `open` has written a first log
         listed_urls = [url for name, urls in read_listed(config).items() if name != config.name for url in urls]
         # Stands for the `RepairContext`.
-        self.repairs: Any = SimpleNamespace(
+        self.repairs = SimpleNamespace(
             host=self,
             config=config,
             log=self.log,
@@ -178,7 +178,7 @@ class SimulatedHost:
             tls=SimpleNamespace(fetch=self.ask),
             progress=SimpleNamespace(),
         )
-        self.self_repair = SelfRepair(self.repairs)
+        self.self_repair = SelfRepair(as_any(self.repairs))
 
     def start(self, on_end: Callable[[asyncio.Task[Plan]], None]) -> None:
         """Run the driver. The process of this host ends with it, and the member runs as another one."""
@@ -318,7 +318,7 @@ class _Download(Download):
         volume: Volume,
         find_process: Callable[[int], SimulatedProcess | None],
     ) -> None:
-        super().__init__(host.repairs, facts, as_any(None), Inbox())
+        super().__init__(as_any(host.repairs), facts, as_any(None), Inbox())
         assert volume.disk is not None
         self._check_fits = partial(check_fits, volume.disk)
         self._loop, self._find_process = host.loop, find_process
