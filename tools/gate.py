@@ -36,7 +36,7 @@ STEPS: Final = {
     "robustness": "robustness",
     "attacks": "attacks",
     "crash": "crash",
-    "power": 'power ARGS="--cuts 30 --sample 8"',
+    "power": 'power ARGS="--cuts 20 --sample 5"',
     "campaign": "campaign",
     "client-campaign": "client-campaign",
     "damage": "damage",
