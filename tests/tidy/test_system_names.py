@@ -23,7 +23,7 @@ PORTABLE = {
         environb execve get_exec_path chmod isatty getsid killpg setpgid setsid
         kill link listdir lstat makedirs mkdir open path pathsep pipe pread pwrite read register_at_fork rename
         replace rmdir set_blocking stat stat_result strerror umask uname unlink urandom waitpid waitstatus_to_exitcode
-        scandir statvfs write
+        scandir statvfs write waitid P_PID WEXITED WNOWAIT WSTOPPED
     """,
     "resource": "RLIMIT_AS RLIMIT_MEMLOCK RLIMIT_NOFILE RLIM_INFINITY RUSAGE_SELF getrlimit getrusage setrlimit",
     "select": "POLLOUT poll select",

@@ -28,7 +28,7 @@ from etcdkit.base.invariant import StorageError
 ADVICE: Final = "Check users and roles before clients connect"
 
 
-class RestorePlan(NamedTuple):
+class AuthPlan(NamedTuple):
     chain: list[Archive]
     doubt: str = ""  # about its access control
 
@@ -42,9 +42,7 @@ class _Period(NamedTuple):
     since_ms: int
 
 
-def plan_with_auth(
-    archives: Sequence[Archive], revision: int, time_ms: int | None, *, accept_loss: bool
-) -> RestorePlan:
+def plan_with_auth(archives: Sequence[Archive], revision: int, time_ms: int | None, *, accept_loss: bool) -> AuthPlan:
     """Plan the restore of a revision, as it was at a time or else at its end. Raise NotArchived or StorageError."""
     chain = plan_restore(archives, revision, read_compact_revision)
     known = _Knowledge(archives)
@@ -52,9 +50,9 @@ def plan_with_auth(
         return plan
     saved = f"it is that of {format_time(chain[0].time_ms)}"
     if not known.shows_change(chain, revision):
-        return RestorePlan(chain, f"{saved}, and may have been different at revision {revision}. {ADVICE}")
+        return AuthPlan(chain, f"{saved}, and may have been different at revision {revision}. {ADVICE}")
     if accept_loss:
-        return RestorePlan(chain, f"{saved}, and has changed since, perhaps before revision {revision}. {ADVICE}")
+        return AuthPlan(chain, f"{saved}, and has changed since, perhaps before revision {revision}. {ADVICE}")
     nearest = " or ".join(f"--revision={each}" for each in known.list_nearest(revision))
     raise NotArchived(
         f"users, roles or authentication changed after {chain[0].path.name}, and no full archive is known to have "
@@ -76,7 +74,7 @@ class _Knowledge:
                     self._readings[archive] = readings
         self._periods = _list_periods(reading for readings in self._readings.values() for reading in readings)
 
-    def find_proven(self, revision: int, time_ms: int | None) -> RestorePlan | None:
+    def find_proven(self, revision: int, time_ms: int | None) -> AuthPlan | None:
         """Return a plan whose state the cluster had at the revision. It may have had several, one after the other."""
         periods = [period for period in self._periods if period.first <= revision <= period.last]
         begun = [period for period in periods if time_ms is None or period.since_ms <= time_ms]
@@ -84,9 +82,9 @@ class _Knowledge:
         for period in choices:
             if chain := self._find_chain(period.state, revision):
                 if period.state == choices[0].state:
-                    return RestorePlan(chain)
+                    return AuthPlan(chain)
                 doubt = f"it changed while revision {revision} was current, and the archives lack one side of that"
-                return RestorePlan(chain, f"{doubt}. It is that of {format_time(chain[0].time_ms)}. {ADVICE}")
+                return AuthPlan(chain, f"{doubt}. It is that of {format_time(chain[0].time_ms)}. {ADVICE}")
         return None
 
     def shows_change(self, chain: Sequence[Archive], revision: int) -> bool:
