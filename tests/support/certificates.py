@@ -91,9 +91,10 @@ class Authority:
         common_name: str | None = None,
         hosts: Sequence[str] = HERE,
         days: tuple[float, float] = (-1, 30),
+        key: ec.EllipticCurvePrivateKey | None = None,
     ) -> Pair:
-        """Sign a certificate that is valid between so many days from now."""
-        key = ec.generate_private_key(ec.SECP256R1())
+        """Sign a certificate that is valid between so many days from now. Without `key`, it has a new one."""
+        key = key or ec.generate_private_key(ec.SECP256R1())
         now = datetime.datetime.now(datetime.UTC)
         serial = next(_serials)
         subject = _name(name if common_name is None else common_name)

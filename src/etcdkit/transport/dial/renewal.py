@@ -5,7 +5,8 @@
     files.follow(context, make)
 
 `from_files` has the rules, which members follow too. Besides, a pipe is read only once. So is a descriptor's path:
-after a `close`, its number belongs to another file.
+after a `close`, its number belongs to another file. And a certificate can be renewed for a key whose file is out of
+reach by now: a program may have deleted that, or dropped its privileges.
 """
 
 import os
@@ -80,15 +81,33 @@ class _Files(FromFiles[_Pems]):
     def _read(self) -> _Pems:
         if (old := self.value) is None:
             return tuple(read_pem(path) if path else None for path in self._given)
-        new = tuple(_read_complete(path) if path else file for path, file in zip(self._paths, old, strict=True))
+        new, unreachable = self._read_reachable(old)
+        if unreachable and _list_contents(new) == _list_contents(old):
+            raise unreachable
         try:
             self._check(new)
         except OSError as error:
+            if unreachable:
+                raise unreachable from None
             paths = ", ".join(str(file.path) for file in new if file)
             # OpenSSL gives no reason if it cannot decode a block.
             reason = handshake_reason(error) if getattr(error, "reason", None) else "malformed, or has another password"
             raise TlsFilesError(f"{paths}: {reason}") from None
         return new
+
+    def _read_reachable(self, old: _Pems) -> tuple[_Pems, OSError | None]:
+        """Return the contents, with the old one for a file that is missing or forbidden, and that file's error."""
+        new, unreachable = list(old), None
+        for number, path in enumerate(self._paths):
+            try:
+                new[number] = _read_complete(path) if path else old[number]
+            except (FileNotFoundError, PermissionError) as error:
+                unreachable = error
+        return tuple(new), unreachable
+
+
+def _list_contents(files: _Pems) -> list[bytes]:
+    return [file.content for file in files if file]
 
 
 def _find_lasting_path(path: str) -> str:

@@ -129,6 +129,19 @@ def test_a_key_that_comes_late_does_not_hold_back_a_new_ca(load, ca, trusted, tm
     assert shown_name(context, other, ca) == "second"
 
 
+def test_a_certificate_is_renewed_for_a_key_whose_file_is_gone(load, ca):
+    pair = ca.issue("first")
+    context = load(ca.cert, pair.cert, pair.key)
+    key = serialization.load_pem_private_key(pair.key.read_bytes(), None)
+    pair.key.unlink()
+
+    ca.issue("second", key=key).cert.replace(pair.cert)
+    assert shown_name(context, ca) == "second"
+
+    ca.issue("another-key").cert.replace(pair.cert)
+    assert shown_name(context, ca) == "second"
+
+
 def test_a_file_that_could_not_be_opened_is_tried_again(load, ca, monkeypatch):
     def refuse(*_):
         raise OSError(errno.EMFILE, "Too many open files")
