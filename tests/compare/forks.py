@@ -1,6 +1,7 @@
 """Starts members through the test launcher of their own release. Importing etcd each time would double the CPU time."""
 
 import json
+import signal
 import socket
 import subprocess
 import threading
@@ -60,3 +61,8 @@ class ForkedMember(ForkedEtcd):
 
     def send_signal(self, number):
         self._launcher.ask(signal=int(number), pid=self.pid)
+
+    def pause(self):
+        # The launcher of the previous release cannot tell whether it has stopped. These faults last for seconds, so it
+        # does not matter which thread stops last.
+        self.send_signal(signal.SIGSTOP)
