@@ -227,6 +227,14 @@ def test_a_validator_of_the_program_gets_the_keys_below_its_field(kind, values, 
     assert convert(pydantic.create_model("One", field=(kind, None)), values).field == expected
 
 
+def test_a_text_stays_a_text_if_its_validator_needs_another_field():
+    class Message(pydantic.BaseModel):
+        host: str = "a"
+        body: Annotated[str, pydantic.BeforeValidator(lambda text, info: text.replace("HOST", info.data["host"]))]
+
+    assert convert(Message, {"body": '{"from": "HOST"}'}).body == '{"from": "a"}'
+
+
 def test_json_with_a_wrong_item_is_not_split_as_a_text():
     with pytest.raises(InvalidSettings, match="valid string"):
         read(Commas, '["a", 2]')

@@ -145,7 +145,9 @@ class Reader:
         if shape.has_own_validator and text.lstrip().startswith(("[", "{")) and not shape.accepts(value):
             with suppress(ValueError, RecursionError):
                 if isinstance(value, str):
-                    return json.loads(text)
+                    parsed = json.loads(text)
+                    # A validator that needs other fields accepts neither form here, so the type decides.
+                    return value if shape.is_text and not shape.accepts(parsed) else parsed
                 # The validator parses JSON itself. One that also takes broken JSON would only cut the text in pieces.
                 if shape.accepts(text) and not shape.accepts(text.rstrip()[:-1]):
                     return text
