@@ -42,25 +42,18 @@ Rules
 # etcdctl imports this package at each start, also where protobuf is the only library.
 __lazy_modules__ = [
     "etcdkit.admin.access",
-    "etcdkit.admin.archive.lineage",
-    "etcdkit.admin.archive.verify",
-    "etcdkit.admin.backup.save",
-    "etcdkit.admin.backup.saver",
     "etcdkit.admin.doctor.diagnosis",
     "etcdkit.admin.errors",
     "etcdkit.admin.keys.exporting",
     "etcdkit.admin.keys.importing",
-    "etcdkit.admin.point_in_time",
-    "etcdkit.admin.restoration",
     "etcdkit.admin.rolling_defrag",
     "etcdkit.admin.store_usage",
 ]
 
+from importlib import import_module
+from typing import TYPE_CHECKING
+
 from etcdkit.admin.access import AdminLog as AdminLog
-from etcdkit.admin.archive.lineage import list_histories as list_histories
-from etcdkit.admin.archive.verify import verify_archive as verify_archive
-from etcdkit.admin.backup.save import save_archives as save_archives
-from etcdkit.admin.backup.saver import BackupSettings as BackupSettings
 from etcdkit.admin.doctor.diagnosis import diagnose as diagnose
 from etcdkit.admin.errors import AdminError as AdminError
 from etcdkit.admin.errors import ClusterRefused as ClusterRefused
@@ -72,11 +65,40 @@ from etcdkit.admin.keys.exporting import ExportReport as ExportReport
 from etcdkit.admin.keys.exporting import export_keys as export_keys
 from etcdkit.admin.keys.importing import ImportReport as ImportReport
 from etcdkit.admin.keys.importing import import_keys as import_keys
-from etcdkit.admin.point_in_time import PointInTime as PointInTime
-from etcdkit.admin.restoration import RestoreReport as RestoreReport
-from etcdkit.admin.restoration import RestoreSettings as RestoreSettings
-from etcdkit.admin.restoration import restore as restore
 from etcdkit.admin.rolling_defrag import defragment as defragment
 from etcdkit.admin.store_usage import usage as usage
 
-__all__ = [name for name in dir() if name[0].isalpha()]
+# Not lazy imports, because they need the libraries of a server, and a program can make lazy imports eager.
+if TYPE_CHECKING:
+    from etcdkit.admin.archive.lineage import list_histories as list_histories
+    from etcdkit.admin.archive.verify import verify_archive as verify_archive
+    from etcdkit.admin.backup.save import save_archives as save_archives
+    from etcdkit.admin.backup.saver import BackupSettings as BackupSettings
+    from etcdkit.admin.point_in_time import PointInTime as PointInTime
+    from etcdkit.admin.restoration import RestoreReport as RestoreReport
+    from etcdkit.admin.restoration import RestoreSettings as RestoreSettings
+    from etcdkit.admin.restoration import restore as restore
+
+_SERVER_MODULES = frozendict(
+    list_histories="archive.lineage",
+    verify_archive="archive.verify",
+    save_archives="backup.save",
+    BackupSettings="backup.saver",
+    PointInTime="point_in_time",
+    RestoreReport="restoration",
+    RestoreSettings="restoration",
+    restore="restoration",
+)
+__all__ = [
+    name for name in (*dir(), *_SERVER_MODULES) if name[0].isalpha() and name not in ("TYPE_CHECKING", "import_module")
+]
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *_SERVER_MODULES})
+
+
+def __getattr__(name: str) -> object:
+    if name not in _SERVER_MODULES:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module(f"{__name__}.{_SERVER_MODULES[name]}"), name)

@@ -1,26 +1,17 @@
 """Advice and reports that more than one operation gives."""
 
-# They need the libraries of a server.
-__lazy_modules__ = [
-    "etcdkit.server.datadir.layout",
-    "etcdkit.server.repair.rescue",
-    "etcdkit.server.upgrade.old_layout",
-    "etcdkit.server.upgrade.recognise",
-]
-
 import os
 import shlex
 from collections.abc import Sequence
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.admin.errors import AdminError
 from etcdkit.base.display.key_text import safe_text
-from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.repair.rescue import Rescued
-from etcdkit.server.upgrade.old_layout import find_store
-from etcdkit.server.upgrade.recognise import inspect
+
+if TYPE_CHECKING:
+    from etcdkit.server.repair.rescue import Rescued
 
 UNAPPLIED: Final = (
     "The log has later requests. --apply-uncertain applies them, too, but may carry out some that had been refused."
@@ -34,6 +25,11 @@ def check_not_left_behind(path: str) -> None:
     file = Path(os.path.abspath(path))
     if file.parts[-3:] != ("member", "snap", "db") or find_spec("lmdb") is None:
         return
+    # They need the libraries of a server.
+    from etcdkit.server.datadir.layout import DataDir
+    from etcdkit.server.upgrade.old_layout import find_store
+    from etcdkit.server.upgrade.recognise import inspect
+
     directory = DataDir(file.parents[2])
     if find_store(directory) is None:
         return

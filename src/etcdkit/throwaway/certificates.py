@@ -1,16 +1,9 @@
 """Certificates for members of a test with TLS: an authority of their own, and a certificate for this machine."""
 
-# Most tests have no TLS, and the library is part of an extra.
-__lazy_modules__ = ["cryptography", "cryptography.hazmat.primitives", "cryptography.hazmat.primitives.asymmetric"]
-
 import datetime
 import ipaddress
 from pathlib import Path
 from typing import Final
-
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
 
 _DAY: Final = datetime.timedelta(days=1)
 
@@ -32,6 +25,11 @@ class Certificates:
 
 def _make() -> tuple[bytes, bytes, bytes]:
     """Return an authority's certificate, and certificate and key of a server on this machine."""
+    # The library is part of an extra.
+    from cryptography import x509
+    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives.asymmetric import ec
+
     now = datetime.datetime.now(datetime.UTC)
     ca_key, key = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
     ca_name, name = (

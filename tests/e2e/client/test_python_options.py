@@ -43,6 +43,19 @@ def test_clients_etcdctl_and_a_member_work_with_lazy_imports(tmp_path):
     assert program.returncode == 0
 
 
+def test_a_program_that_makes_lazy_imports_eager_needs_no_extra():
+    program = """
+import sys
+sys.modules.update(dict.fromkeys(["cronsim", "cryptography", "lmdb", "pydantic", "pydantic_core", "uvloop", "yaml"]))
+sys.set_lazy_imports_filter(lambda importer, name, fromlist: importer.startswith("shop"))
+from etcdkit import AsyncClient, Client
+from etcdkit.admin import diagnose
+from etcdkit.testing import EtcdServer
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+
+
 @pytest.mark.parametrize("kind", [Client, AsyncClient])
 def test_a_client_as_the_argument_of_a_process_says_what_to_do(kind):
     process = multiprocessing.get_context("spawn").Process(target=print, args=(kind("127.0.0.1:1"),))

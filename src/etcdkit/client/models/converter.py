@@ -3,19 +3,13 @@
 No error shows a value, or has a cause that does: a value may be a secret.
 """
 
-# pydantic is an extra, and takes longer to import than the client.
-__lazy_modules__ = ["etcdkit.client.models.problems", "pydantic"]
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
 from typing import Final
 
-from pydantic import BaseModel, TypeAdapter, ValidationError
-
 from etcdkit.client.errors import InvalidSettings
 from etcdkit.client.log import visible_logger
-from etcdkit.client.models.problems import describe_all
 from etcdkit.client.models.reader import Folder, Key, Reader, nest
 from etcdkit.client.models.shape import Shape, spell
 
@@ -29,10 +23,10 @@ class Converter[Model]:
 
     def __init__(self, model: type[Model], prefix: str) -> None:
         try:
-            base = BaseModel
+            from pydantic import BaseModel, TypeAdapter  # it is an extra
         except ModuleNotFoundError:
             raise ModuleNotFoundError("client.settings needs pydantic: install etcdkit's extra `settings`") from None
-        if not isinstance(model, type) or not (is_dataclass(model) or issubclass(model, base)):
+        if not isinstance(model, type) or not (is_dataclass(model) or issubclass(model, BaseModel)):
             raise TypeError("the model must be a class: a dataclass, or a subclass of pydantic.BaseModel")
         self._adapter: TypeAdapter[Model] = TypeAdapter(model)
         self._adapter.rebuild()  # a model may put that off until its first use
@@ -43,6 +37,10 @@ class Converter[Model]:
 
     def convert(self, values: Mapping[str, bytes]) -> Model:
         """Raise InvalidSettings. The names of the values are keys without the prefix."""
+        from pydantic import ValidationError
+
+        from etcdkit.client.models.problems import describe_all
+
         reader = Reader()
         data = self._read(reader, nest(values))
         self._warn_of(reader.misspelled)

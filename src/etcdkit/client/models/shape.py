@@ -3,8 +3,6 @@
 They come from pydantic's core schema, in which aliases, generics and forward references are resolved already.
 """
 
-__lazy_modules__ = ["pydantic_core"]  # it is an extra
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from copy import deepcopy
@@ -13,8 +11,6 @@ from enum import Enum
 from functools import cached_property
 from os import PathLike
 from typing import Any, Final
-
-from pydantic_core import SchemaValidator
 
 type Schema = Mapping[str, Any]
 
@@ -126,6 +122,8 @@ class Shape:
         return True
 
     def _validate(self, value: object) -> object:
+        from pydantic_core import SchemaValidator  # it is an extra
+
         schema: Any = {"type": "definitions", "schema": self._schema, "definitions": list(self._definitions.values())}
         return SchemaValidator(schema).validate_python(value, strict=False)
 

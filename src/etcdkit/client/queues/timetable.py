@@ -1,15 +1,12 @@
 """The due times of a schedule, in microseconds since 1970."""
 
-# cronsim is an extra, and zoneinfo is slow to import.
-__lazy_modules__ = ["cronsim", "zoneinfo"]
+__lazy_modules__ = ["zoneinfo"]  # it is slow to import
 
 import re
 from bisect import bisect_right
 from datetime import UTC, datetime, tzinfo
 from typing import Final, Protocol
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
-
-from cronsim import CronSim, CronSimError
 
 from etcdkit.client.durations import Duration, to_seconds
 from etcdkit.client.queues.format import MICROSECONDS
@@ -63,9 +60,10 @@ class Cron:
 
     def __init__(self, expression: str, zone: tzinfo) -> None:
         try:
-            self._times = CronSim
+            from cronsim import CronSim, CronSimError  # it is an extra
         except ModuleNotFoundError:
             raise ModuleNotFoundError("cron= needs the package cronsim: install etcdkit with its extra cron") from None
+        self._times = CronSim
         self._expression = _normalize(expression)
         self._zone = zone
         self.text = f"{self._expression} in {zone}"
