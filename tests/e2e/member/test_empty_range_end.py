@@ -1,6 +1,6 @@
 """A `range_end` that is present but empty means one key, for the permission check and for the operation alike.
 
-Upstream's members before 3.5.37, 3.6.18 and 3.7.5 check one key, and then read or delete all later keys.
+Upstream's members before 3.5.37, 3.6.18 and 3.7.5 check one key, and then read all later keys.
 """
 
 import json
