@@ -112,8 +112,8 @@ power: dev            ## as root: real power cuts, 1,000 under load and two at e
 	.venv/bin/python -m tests.power $(ARGS)
 
 soak: dev             ## a cluster that grows old under load, for MINUTES (default 60); FORM=upgrade, upstream, tight or unattended; needs Go
-	@tools/build_etcd.sh 3.7.4
-	@[ "$(FORM)" != upstream ] || tools/build_etcd.sh 3.5.36
+	@tools/build_etcd.sh 3.7.5
+	@[ "$(FORM)" != upstream ] || tools/build_etcd.sh 3.5.37
 	@[ "$(FORM)" != upgrade ] || .venv/bin/python -m tools.releases previous
 	ETCDKIT_SOAK_MINUTES=$${MINUTES:-60} ETCDKIT_SOAK_FORM=$(FORM) ETCDKIT_SOAK_SEED=$${SEED:-$$$$} \
 	.venv/bin/python -m pytest -s -rs tests/soak/test_$(if $(filter unattended,$(FORM)),unattended,soak).py $(ARGS)
@@ -128,14 +128,14 @@ large-cluster: dev    ## routine work on three members with 16 GB, or what the d
 	ETCDKIT_LARGE_CLUSTER=1 .venv/bin/python -m pytest -s -rs tests/soak/test_large_cluster.py $(ARGS)
 
 neighbours: dev       ## as root: a client beside fast, slow and hung ones, on members with 512 MiB; ARGS=proxy for fewer; needs Go
-	@tools/build_etcd.sh 3.7.4
+	@tools/build_etcd.sh 3.7.5
 	.venv/bin/python -m benchmarks.neighbours $(ARGS)
 
 compare: dev          ## the same faults on the PREVIOUS release and on the checkout, which may not be worse; ARGS=leader for fewer
 	.venv/bin/python -m tests.compare --previous=$(PREVIOUS) --candidate=$(CANDIDATE) $(ARGS)
 
 unhealthy: dev        ## a member of ours and one of upstream in each unhealthy state, as 3.5 and 3.7; needs Go
-	@for version in 3.5.36 3.7.4; do tools/build_etcd.sh $$version || exit; done
+	@for version in 3.5.37 3.7.5; do tools/build_etcd.sh $$version || exit; done
 	ETCDKIT_ALL_STATES=1 ETCDKIT_CANDIDATE=$(CANDIDATE) .venv/bin/python -m pytest --numprocesses=4 -rfEs \
 	tests/compat/unhealthy $(ARGS)
 
@@ -144,7 +144,7 @@ program-faults: dev   ## Patroni, jetcd, Go's and Node's clients through faults,
 	.venv/bin/python -m tests.programs --candidate=$(CANDIDATE) $(ARGS)
 
 campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 45 minutes); SYNC_MS=30
-	@! command -v go >/dev/null || for version in 3.5.36 3.6.17 3.7.4; do tools/build_etcd.sh $$version || exit; done
+	@! command -v go >/dev/null || for version in 3.5.37 3.6.18 3.7.5; do tools/build_etcd.sh $$version || exit; done
 	.venv/bin/python -m tools.releases previous
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest -rfEs \
 	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py $(ARGS)
@@ -176,13 +176,13 @@ attacks: dev          ## hostile clients against a cluster, SECONDS each (defaul
 
 bench: dev            ## etcdkit and upstream in turn, a table of ratios: about an hour; ARGS="--only put" for less
 	@tools/clients.sh quick >/dev/null
-	@! command -v go >/dev/null || tools/build_etcd.sh 3.7.4
+	@! command -v go >/dev/null || tools/build_etcd.sh 3.7.5
 	@! command -v go >/dev/null || tools/build_benchmark.sh
 	.venv/bin/python -m benchmarks $(ARGS)
 
 sweep: dev            ## the CPU time of each feature beside the fastest peer: under ten minutes; ARGS="--only watch" for less
-	@tools/build_etcd.sh 3.7.4
-	@tools/build_etcd.sh 3.5.36
+	@tools/build_etcd.sh 3.7.5
+	@tools/build_etcd.sh 3.5.37
 	.venv/bin/python -m benchmarks.sweep $(ARGS)
 
 v2-compare: dev       ## the v2 API of etcdkit and upstream 3.4.23: the same 2,000 random requests, for each of ten seeds
@@ -192,7 +192,7 @@ v2-compare: dev       ## the v2 API of etcdkit and upstream 3.4.23: the same 2,0
 proxy-compare: dev    ## the v3 API through `etcd gateway`, compared with upstream: about 3 minutes
 	ETCDKIT_THROUGH=gateway .venv/bin/python -m pytest --numprocesses=3 --dist=loadfile $(V3_TESTS)
 
-newer: dev .reference/3.6.17/etcdutl ## compare with upstream 3.6, built from its source: needs Go
+newer: dev .reference/3.6.18/etcdutl ## compare with upstream 3.6, built from its source: needs Go
 	.venv/bin/python -m pytest tests/compat/versions/test_etcdutl_newer_real.py
 
 round-trip: dev       ## 100,000 keys from upstream to etcdkit and back, with 20 kills; and all point-in-time restores
@@ -225,8 +225,8 @@ wheel-test: dev       ## install the wheels in dist into an empty environment, a
 deploy-test: dev      ## as root: the units under systemd, the image, off-site backups; ARGS="-k image" for one part
 	ETCDKIT_DEPLOY=1 .venv/bin/python -m pytest --timeout=3600 tests/deploy $(ARGS)
 
-.reference/3.6.17/etcdutl:
-	@tools/build_etcd.sh 3.6.17
+.reference/3.6.18/etcdutl:
+	@tools/build_etcd.sh 3.6.18
 
 setup:
 	@tools/setup.sh run

@@ -118,7 +118,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         "--write", action="store_true", help=f"put the results into the manual; also with --only {PARTS_TEXT}"
     )
     parser.add_argument(
-        "--reference", metavar="PATH", help="the `etcd` to compare with; default: 3.7.4 if built, else 3.5.1"
+        "--reference", metavar="PATH", help="the `etcd` to compare with; default: 3.7.5 if built, else 3.5.1"
     )
     parser.add_argument(
         "--our-flags", default="", metavar="FLAGS", help="more flags for our members; {folder} is a member's folder"

@@ -16,7 +16,7 @@ def can_build_go_clients() -> bool:
 def build_go_client(pattern: str, program: Path) -> Path:
     """Build it in the module of tools/build_etcd.sh and with its flags, so the libraries come from Go's cache."""
     if not can_build_go_clients():
-        raise BenchError("these clients need Go: install it, and run `tools/build_etcd.sh 3.7.4`")
+        raise BenchError("these clients need Go: install it, and run `tools/build_etcd.sh 3.7.5`")
     sources = sorted((Path(__file__).parent / "clients").glob(pattern))
     built = subprocess.run(
         ["go", "build", "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", program, *sources],

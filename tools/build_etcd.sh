@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the real etcd, etcdctl and etcdutl of VERSION (3.6.17, for example) from their public source, into
+# Builds the real etcd, etcdctl and etcdutl of VERSION (3.6.18, for example) from their public source, into
 # .reference/VERSION. It needs Go, and takes about two minutes. What is there already is kept.
 set -eu
 cd "$(dirname "$0")/.."

@@ -103,10 +103,10 @@ elif [ "${1:-}" = proxies ]; then
 elif [ "${1:-}" = helm ] || [ "${1:-}" = spin ]; then
   provide "$1"
 elif [ "${1:-}" = faults ]; then
-  provide etcd-3.5.36 etcd-3.7.4 postgresql java
+  provide etcd-3.5.37 etcd-3.7.5 postgresql java
 else
   # Go compiles while apt waits for the network and the disk.
-  provide etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 benchmark raft-scenarios &
+  provide etcd-3.5.37 etcd-3.6.18 etcd-3.7.5 benchmark raft-scenarios &
   provide etcd34 prometheus vipmanager haproxy nginx postgresql chromium nss node helm
   wait
 fi

@@ -6,7 +6,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 root=$PWD
-version=3.7.4
+version=3.7.5
 sources=$root/.reference/robustness
 output=$root/build/robustness
 export GOFLAGS=-mod=mod CGO_ENABLED=0

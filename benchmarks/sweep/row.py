@@ -12,9 +12,9 @@ from benchmarks.process import BenchError
 from benchmarks.sweep.shapes import Pair, Shape
 
 OURS: Final = "ours"
-UPSTREAM: Final = ("3.7.4",)
+UPSTREAM: Final = ("3.7.5",)
 # The newest upstream with the v2 API.
-UPSTREAM_V2: Final = ("3.5.36",)
+UPSTREAM_V2: Final = ("3.5.37",)
 NO_PEER: Final = ()
 
 # One turn of a row. It raises BenchError if an answer is wrong.

@@ -73,7 +73,7 @@ def client_only(source, tmp_path_factory):
     return install("uv", tmp_path_factory.mktemp("client"), source, "etcdkit")
 
 
-@pytest.mark.parametrize("program", ["ours", "3.7.4"])
+@pytest.mark.parametrize("program", ["ours", "3.7.5"])
 def test_without_the_extra_the_client_and_etcdctl_work(client_only, program, tmp_path):
     pages = "".join((REPOSITORY / "docs/develop" / name).read_text() for name in ("python.md", "recipes.md"))
     blocks = re.findall(r"```python\n(?!# )(.*?)```", pages, re.DOTALL)

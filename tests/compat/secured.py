@@ -1,6 +1,6 @@
 """A cluster with TLS and authentication whose members change their programs, and a load that checks its writes.
 
-A program is a version of Go's etcd ("3.6.17"), or ours with a value of --behave-as ("auto", "3.6").
+A program is a version of Go's etcd ("3.6.18"), or ours with a value of --behave-as ("auto", "3.6").
 """
 
 import json

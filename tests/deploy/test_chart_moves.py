@@ -25,7 +25,7 @@ SETTINGS = f"--values etcd.yaml --set image.name={IMAGE}"
 def test_a_cluster_in_bitnamis_layout_is_refused_and_then_moved(release):
     release.kubectl("label", "namespace", release.namespace, "pod-security.kubernetes.io/enforce-")
     install_other = f"""
-        helm install etcd {Path(__file__).with_name("other_chart")} --set image={IMAGE},programs={go_etcd("3.6.17")}
+        helm install etcd {Path(__file__).with_name("other_chart")} --set image={IMAGE},programs={go_etcd("3.6.18")}
         kubectl wait statefulset/etcd --for=jsonpath={{.status.readyReplicas}}=3 --timeout=10m
     """
     release.shell(install_other)

@@ -66,7 +66,7 @@ def test_a_member_keeps_its_data_in_the_volume_with_each_form_of_command_line(ho
 def old_data(tmp_path_factory):
     """A data directory of each old image's program."""
     folder = tmp_path_factory.mktemp("old")
-    for old, programs in {"3.5": go_etcd("3.5.36"), "3.7": go_etcd("3.7.4"), "0.7.0": install_programs()}.items():
+    for old, programs in {"3.5": go_etcd("3.5.37"), "3.7": go_etcd("3.7.5"), "0.7.0": install_programs()}.items():
         member = start_etcd(folder, name="x", binary=programs / "etcd", data_dir=folder / old)
         with member, Client(member.endpoint) as client:
             client.put("key", old, timeout=PATIENCE_SECONDS)

@@ -29,7 +29,7 @@ def read_options():
     parser = argparse.ArgumentParser(prog="make kubernetes ARGS=", description=__doc__)
     parser.add_argument("--programs", type=Path, required=True, help="folder of kubeadm and the control plane")
     which = parser.add_mutually_exclusive_group()
-    which.add_argument("--go", metavar="VERSION", help="run Go's etcd instead, such as 3.6.17")
+    which.add_argument("--go", metavar="VERSION", help="run Go's etcd instead, such as 3.6.18")
     which.add_argument("--move-from", metavar="VERSION", help="begin with Go's etcd, move to etcdkit, and move back")
     which.add_argument("--etcd", type=Path, metavar="FOLDER", help="run the programs of another release of etcdkit")
     parser.add_argument("--behave-as", help="of etcdkit's members (default: 3.6; auto with --move-from)")

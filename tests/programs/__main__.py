@@ -15,7 +15,7 @@ from tests.programs.patroni import prepare_patroni
 from tests.support.machine import go_etcd
 from tests.support.ours import ours_binary
 
-UPSTREAM = "3.5.36"
+UPSTREAM = "3.5.37"
 PROGRAMS = {
     "patroni-v3": partial(prepare_patroni, "etcd3"),
     "patroni-v2": partial(prepare_patroni, "etcd"),

@@ -49,7 +49,7 @@ def test_a_cluster_grows_old(tmp_path, caplog):
     caplog.set_level("ERROR", "etcdkit.client")  # it warns of each cancelled call
     assert FORM in ("ours", "upgrade", "upstream", "tight"), f"there is no form {FORM!r}"
     first = released_etcd() if FORM == "upgrade" else ours_binary("etcd")
-    upstream = go_etcd("3.5.36") / "etcd" if FORM == "upstream" else None
+    upstream = go_etcd("3.5.37") / "etcd" if FORM == "upstream" else None
     options = limits.tight_options(PEAK_BYTES) if FORM == "tight" else {}
     go_program = build_go_program("paced_load", tmp_path)
     print(f"\nsoak: {FORM}, {MINUTES:g} minutes, seed {SEED}, in {tmp_path}")

@@ -4,7 +4,7 @@ Clients overwrite keys at changing rates and sizes, 100 times the quota in an ho
 may be refused for space, no watch may be cancelled, and the archiver may have no gap. Then live keys fill the store,
 and writes must resume soon after their deletion.
 
-ETCDKIT_SOAK_MINUTES and ETCDKIT_SOAK_SEED are as in `test_soak.py`. ETCDKIT_SOAK_UPSTREAM=3.7.4 puts the same load on
+ETCDKIT_SOAK_MINUTES and ETCDKIT_SOAK_SEED are as in `test_soak.py`. ETCDKIT_SOAK_UPSTREAM=3.7.5 puts the same load on
 that version of upstream, which fails at its first refusal, and tells when that came.
 """
 

@@ -15,6 +15,7 @@ from typing import Final, NoReturn
 import pytest
 
 from benchmarks.postgresql import succeeds
+from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.transport.http2.choice import find_binding_fault
 from tests.support.patience import INSTALL_SECONDS
 from tests.support.reference import REPOSITORY
@@ -23,7 +24,8 @@ from tools import releases
 MUST_HAVE: Final = "ETCDKIT_MUST_HAVE"
 # tools/clients.sh unpacks Debian's package there: installed, it would start a service.
 UNPACKED: Final = REPOSITORY / ".clients/debian/usr/bin"
-GO_VERSIONS: Final = ("3.5.36", "3.6.17", "3.7.4")
+# We compare with the versions that we report.
+GO_VERSIONS: Final = tuple(behavior.version for behavior in BEHAVIORS.values())
 
 
 def find_program(name: str) -> Path | None:
@@ -64,7 +66,7 @@ def lack(what: str, reason: str) -> NoReturn:
 def go_etcd(version: str) -> Path:
     """Return the folder with Go's `etcd`, `etcdctl` and `etcdutl` of that version; skip the test without it.
 
-    Call it in a test or a fixture: `start_etcd(tmp_path, binary=go_etcd("3.6.17") / "etcd")`.
+    Call it in a test or a fixture: `start_etcd(tmp_path, binary=go_etcd("3.6.18") / "etcd")`.
     """
     assert version in GO_VERSIONS, f"`make test-all` does not build etcd {version}"
     folder = REPOSITORY / ".reference" / version
@@ -79,7 +81,7 @@ def build_go_program(name: str, folder: Path) -> Path:
     source, program = REPOSITORY / f"tests/clients/programs/{name}.go", folder / name
     subprocess.run(
         ["go", "build", "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", program, source],
-        cwd=go_etcd("3.7.4") / "source",
+        cwd=go_etcd("3.7.5") / "source",
         env={**os.environ, "CGO_ENABLED": "0"},
         timeout=INSTALL_SECONDS,
         check=True,

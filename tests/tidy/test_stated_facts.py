@@ -1,9 +1,10 @@
-"""Facts that two files state: the README's figures, and the metrics that are promised."""
+"""Facts that two files state: the README's figures, the metrics that are promised, and upstream's versions."""
 
 import re
 
 import pytest
 
+from tests.support.machine import GO_VERSIONS
 from tools.compiled import REPOSITORY
 
 NUMBER = re.compile(r"\d[\d,]*(?:\.\d+)?")
@@ -44,3 +45,15 @@ def test_our_metrics_in_the_alerts_are_promised_and_exist():
         for name in ("contrib/prometheus/alerts.yml", "docs/develop/stability.md", "docs/reference/metrics.md")
     )
     assert used and used <= promised <= exported
+
+
+def test_tools_and_tests_use_the_upstream_versions_that_we_report():
+    files = [REPOSITORY / "Makefile", *REPOSITORY.glob("tools/*.sh")]
+    files += [file for folder in ("tools", "tests", "benchmarks") for file in (REPOSITORY / folder).rglob("*.py")]
+    use = re.compile(
+        r"""(?:build_etcd\.sh |\.reference/|go_etcd\("|provide etcd-|^version=)(3\.\d+\.\d+)""", re.MULTILINE
+    )
+    used = {(file.name, version) for file in files for version in use.findall(file.read_text())}
+
+    assert used
+    assert {(name, version) for name, version in used if version not in GO_VERSIONS} == set()

@@ -86,7 +86,7 @@ V3_5: Final = Behavior()
 
 V3_6: Final = V3_5._replace(
     name="3.6",
-    version="3.6.14",
+    version="3.6.18",
     # The cluster and its files
     has_v2_api=False,
     publishes_by_v2=False,
@@ -127,7 +127,7 @@ V3_6: Final = V3_5._replace(
 
 V3_7: Final = V3_6._replace(
     name="3.7",
-    version="3.7.1",
+    version="3.7.5",
     # The cluster and its files
     # Flags and their defaults
     # What clients see

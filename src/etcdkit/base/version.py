@@ -4,7 +4,7 @@ from typing import Final
 
 # Written only here. It must stay a literal: the build reads it for pyproject.toml without running this file.
 RELEASE: Final = "2.0.0"
-VERSION: Final = "3.5.33"
+VERSION: Final = "3.5.37"
 # The cluster version of such members, and what /version says before one is decided.
 CLUSTER_VERSION: Final = "3.5.0"
 CLUSTER_VERSION_UNKNOWN: Final = "not_decided"

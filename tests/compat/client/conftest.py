@@ -9,7 +9,7 @@ from tests.support.machine import go_etcd
 from tests.support.patience import PATIENCE_SECONDS
 
 
-@pytest.fixture(scope="module", params=["ours", "3.7.4"])
+@pytest.fixture(scope="module", params=["ours", "3.7.5"])
 def server(request):
     executable = "" if request.param == "ours" else str(go_etcd(request.param) / "etcd")
     with EtcdServer(executable=executable) as running:

@@ -510,7 +510,7 @@ def test_the_stored_cursor_is_continued(other, timetable, text):
     assert (cursor["timetable"], cursor["begun"], cursor["runs"][0]) == (text, [text], [0, 0])
 
 
-@pytest.mark.parametrize("program", ["ours", "3.5.36"])
+@pytest.mark.parametrize("program", ["ours", "3.5.37"])
 def test_a_role_for_the_prefix_is_enough(program):
     executable = "" if program == "ours" else str(go_etcd(program) / "etcd")
     with EtcdServer(executable=executable, root_password="secret") as server:

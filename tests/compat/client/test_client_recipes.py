@@ -53,7 +53,7 @@ TTL = 600
 
 @pytest.fixture(scope="module", params=["ours", "real", "3.7"])
 def server(request):
-    find = {"ours": str, "real": lambda: reference_binary("etcd"), "3.7": lambda: go_etcd("3.7.4") / "etcd"}
+    find = {"ours": str, "real": lambda: reference_binary("etcd"), "3.7": lambda: go_etcd("3.7.5") / "etcd"}
     with EtcdServer(executable=str(find[request.param]())) as running:
         yield running
 

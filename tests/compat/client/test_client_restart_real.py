@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow(order=5)
 
 def test_a_watch_and_a_renewal_go_on_after_a_clean_restart():
     with (
-        EtcdServer(executable=str(go_etcd("3.5.36") / "etcd"), tls=True) as server,
+        EtcdServer(executable=str(go_etcd("3.5.37") / "etcd"), tls=True) as server,
         server.target.rpc_client(command_timeout=PATIENCE_SECONDS) as watching,
         server.target.rpc_client(command_timeout=PATIENCE_SECONDS) as client,
         ThreadPoolExecutor(1) as thread,

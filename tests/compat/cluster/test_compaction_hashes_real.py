@@ -1,4 +1,4 @@
-"""The hashes of compactions against those of etcd 3.5.36: if one differs, a mixed cluster raises CORRUPT."""
+"""The hashes of compactions against those of etcd 3.5.37: if one differs, a mixed cluster raises CORRUPT."""
 
 import random
 
@@ -14,7 +14,7 @@ from tests.support.storage.store_on_disk import finish_compaction, open_store
 pytestmark = pytest.mark.slow(order=5)
 
 
-@pytest.mark.parametrize("version", ["3.5.36", "3.6.17"])
+@pytest.mark.parametrize("version", ["3.5.37", "3.6.18"])
 def test_histories_in_which_often_no_key_is_left(tmp_path, version):
     rng = random.Random(1)
     with (

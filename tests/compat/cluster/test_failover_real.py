@@ -59,7 +59,7 @@ def metric(member, name):
         return next(float(line.split()[1]) for line in response if line.startswith(name.encode() + b" "))
 
 
-@pytest.mark.parametrize("version", ["3.5.36", "3.6.17", "3.7.4"])
+@pytest.mark.parametrize("version", ["3.5.37", "3.6.18", "3.7.5"])
 def test_upstream_takes_a_bound_proposal_only_while_it_leads_that_term(tmp_path, version):
     binaries = [go_etcd(version) / "etcd", ours_binary("etcd"), ours_binary("etcd")]
     own_flags = [[], *[[f"--behave-as={version[:3]}"]] * 2]

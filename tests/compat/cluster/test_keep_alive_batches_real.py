@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow(order=4)
 LEADERS = {
     "ours": lambda: ours_binary("etcd"),
     "released": released_etcd,
-    "3.5": lambda: go_etcd("3.5.36") / "etcd",
+    "3.5": lambda: go_etcd("3.5.37") / "etcd",
 }
 # 0: the lease does not exist.
 TTLS = {1: 1000, 2: 0, 2**63 - 1: 2000, -5: 0}

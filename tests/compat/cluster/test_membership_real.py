@@ -176,7 +176,7 @@ def test_a_learner_comes_and_goes(tmp_path: Path) -> None:
             seen.append(told(update(client, me, server.peer_url, "http://127.0.0.1:7"), names))
             return seen
 
-    both = run_on_both(tmp_path, script, real=go_etcd("3.5.36") / "etcd")  # 3.5.1 stores no client URLs
+    both = run_on_both(tmp_path, script, real=go_etcd("3.5.37") / "etcd")  # 3.5.1 stores no client URLs
 
     assert both.ours == both.theirs
 

@@ -13,7 +13,7 @@ from etcdkit.state.mvcc.txn_plan import RANGE
 from tests.compat.transcript import record
 from tests.support.compat.both import Client
 from tests.support.compat.encodings import encode_oddly, field
-from tests.support.compat.mixed import OURS, binary_of, wait_agreed
+from tests.support.compat.mixed import OURS, REAL, binary_of, wait_agreed
 from tests.support.compat.operations import generate
 from tests.support.harness import start_etcd
 from tests.support.harness_cluster import start_etcd_cluster
@@ -36,7 +36,7 @@ PROPOSED = {
 @contextmanager
 def start_pair(folder, version):
     """Give our member, and an upstream member of that version."""
-    binaries = [binary_of(OURS), go_etcd(version) / "etcd"]
+    binaries = [binary_of(OURS), binary_of(REAL) if version == "3.5.1" else go_etcd(version) / "etcd"]
     own_flags = [[f"--behave-as={version[:3]}"], []]
     with start_etcd_cluster(folder, 2, binaries=binaries, own_flags=own_flags, steady=True) as cluster:
         yield cluster.members
@@ -54,10 +54,9 @@ def odd_operations(seed):
 
 
 def is_comparable(txn):
-    """Upstream misreads an empty `range_end` outside its log, and its members diverge if a revision does not exist."""
-    levels = walk_txn(txn)
-    ranges = [op.request for level in levels for op in level.success + level.failure if op.kind == RANGE]
-    return levels[0].may_write and not any(request.revision for request in ranges)
+    """Upstream's members diverge if a revision does not exist."""
+    ranges = [op.request for level in walk_txn(txn) for op in level.success + level.failure if op.kind == RANGE]
+    return not any(request.revision for request in ranges)
 
 
 def record_without_ids(endpoint, operations):
@@ -68,7 +67,7 @@ def record_without_ids(endpoint, operations):
     return replies
 
 
-@pytest.mark.parametrize(("version", "seed"), [("3.5.36", 1), ("3.6.17", 2), ("3.7.4", 3)])
+@pytest.mark.parametrize(("version", "seed"), [("3.5.37", 1), ("3.6.18", 2), ("3.7.5", 3)])
 def test_random_requests_mean_the_same_to_all_members(tmp_path, version, seed):
     operations = list(odd_operations(seed))
     for name in ("alone", "pair"):
@@ -89,8 +88,9 @@ def test_random_requests_mean_the_same_to_all_members(tmp_path, version, seed):
 
 
 def test_an_empty_range_end_in_a_nested_deletion_means_one_key(tmp_path):
+    """Before 3.5.37, a member that finds it in the log deletes all later keys."""
     deletion = field(1, b"a") + field(2, b"")
-    with start_pair(tmp_path, "3.5.36") as (ours, real), Client(ours.endpoint) as client:
+    with start_pair(tmp_path, "3.5.1") as (ours, real), Client(ours.endpoint) as client:
         for key in (b"a", b"b"):
             client.call("KV/Put", pb.PutRequest(key=key), pb.PutResponse)
 
@@ -132,7 +132,7 @@ def place_everywhere(name, odd):
 
 def test_our_member_applies_all_unknown_fields_that_upstream_proposes(tmp_path):
     requests = [each for name, odd in ODD_FIELDS.items() for each in place_everywhere(name, bytes.fromhex(odd))]
-    with start_pair(tmp_path, "3.5.36") as (ours, real):
+    with start_pair(tmp_path, "3.5.37") as (ours, real):
         with Client(real.endpoint) as client:
             for method, message in requests:
                 assert client.status(method, message) == (0, ""), message
@@ -152,7 +152,7 @@ def test_text_that_would_end_a_member_of_3_7_is_refused(tmp_path):
         ("Auth/UserGrantRole", pb.AuthUserGrantRoleRequest(user=bad, role=b"r")),
         ("Auth/RoleDelete", pb.AuthRoleDeleteRequest(role=bad)),
     ]
-    with start_pair(tmp_path, "3.7.4") as members:
+    with start_pair(tmp_path, "3.7.5") as members:
         with Client(members[0].endpoint) as client, Client(members[1].endpoint) as witness:
             for method, request in requests:
                 message = request.SerializeToString()

@@ -53,7 +53,7 @@ def wait_same(cluster: RunningCluster) -> None:
 def test_entries_that_only_go_writes(tmp_path: Path, leads: str) -> None:
     """All are sent to a real member: it writes them itself, or forwards what it made of them to a leader of ours."""
     rng = random.Random(4)
-    binaries = {REAL: go_etcd("3.5.36") / "etcd", OURS: binary_of(OURS)}  # Hash of 3.5.1 lacks the client URLs
+    binaries = {REAL: go_etcd("3.5.37") / "etcd", OURS: binary_of(OURS)}  # Hash of 3.5.1 lacks the client URLs
     with start_etcd_cluster(
         tmp_path, 3, binaries=[binaries[kind] for kind in (REAL, OURS, REAL)], flags=FLAGS
     ) as cluster:
@@ -105,7 +105,7 @@ def test_what_only_go_cannot_parse_does_not_enter_the_log(tmp_path: Path) -> Non
         ("Auth/RoleAdd", key + key_as_number),
         ("Auth/UserAdd", key + key_as_number + field(2, b"secret")),
     ]
-    binaries = [binary_of(OURS), go_etcd("3.5.36") / "etcd"]
+    binaries = [binary_of(OURS), go_etcd("3.5.37") / "etcd"]
     with start_etcd_cluster(tmp_path, 2, binaries=binaries, flags=["--bcrypt-cost=4"], steady=True) as cluster:
         ours, real = cluster.members
         with Client(ours.endpoint) as client, Client(real.endpoint) as witness:

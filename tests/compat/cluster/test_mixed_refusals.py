@@ -47,7 +47,7 @@ def count_entries(client):
 
 
 def test_a_transaction_with_a_bad_revision_changes_no_member(tmp_path):
-    binaries = [ours_binary("etcd"), go_etcd("3.5.36") / "etcd"]
+    binaries = [ours_binary("etcd"), go_etcd("3.5.37") / "etcd"]
     with start_etcd_cluster(tmp_path, 2, binaries=binaries, steady=True) as cluster:
         ours, theirs = cluster.members
         move_leader(cluster, theirs)

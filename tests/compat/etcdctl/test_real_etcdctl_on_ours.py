@@ -27,7 +27,7 @@ pytestmark = pytest.mark.slow(order=5)
 
 def level_server(output: bytes) -> bytes:
     """Take out what may differ between two servers with the same history."""
-    output = re.sub(rb"\b3\.5\.(33|1)\b", b"VERSION", output)
+    output = re.sub(rb"\b3\.5\.(37|1)\b", b"VERSION", output)
     output = re.sub(rb'("dbSize(InUse)?":|"DBSize(InUse)?" : )\d+', rb"\1SIZE", output)
     output = re.sub(rb"\b[0-9.]+ [kM]?B\b", b"SIZE", output)
     if b"| ENDPOINT" in output or b"    ENDPOINT" in output:

@@ -19,7 +19,7 @@ ODD_TEXT = "\\x1b[2J\\x20\\xff\\n\\\\ä"
 PROGRAMS = {
     "ours": lambda: ours_binary("etcd"),
     "3.5.1": lambda: reference_binary("etcd"),
-    "3.7.4": lambda: go_etcd("3.7.4") / "etcd",
+    "3.7.5": lambda: go_etcd("3.7.5") / "etcd",
 }
 
 
@@ -95,7 +95,7 @@ def test_our_own_commands_take_no_abbreviation_away(word, command, capsys):
     assert f"etcdctl {command} " in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("whose", ["ours", "3.7.4"])
+@pytest.mark.parametrize("whose", ["ours", "3.7.5"])
 def test_it_says_when_history_fills_the_store(whose, tmp_path, capsys):
     def says_so():
         assert etcdctl([f"--endpoints={member.endpoint}", "usage"]) == 0

@@ -71,7 +71,7 @@ def is_served(url, authority, pair):
     return True
 
 
-@pytest.mark.parametrize("program", ["ours", "3.6.17"])
+@pytest.mark.parametrize("program", ["ours", "3.6.18"])
 def test_names_and_revocations_of_a_file_keep_clients_out(program, tmp_path):
     etcd = ours_binary("etcd") if program == "ours" else go_etcd(program) / "etcd"
     authority = Authority(tmp_path, "ca")

@@ -250,7 +250,7 @@ def test_version_keys_are_the_same(tmp_path: Path) -> None:
 
     upstream_keys = [line.partition(": ")[0] for line in real]
     assert [line.partition(": ")[0] for line in ours] == [*upstream_keys, "etcdkit HTTP/2", "etcdkit release"]
-    assert ours[0] == "etcd Version: 3.5.33"
+    assert ours[0] == "etcd Version: 3.5.37"
 
 
 def test_help_names_every_flag_that_the_real_one_names(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from tests.support.reference import reference_binary
 PROGRAMS = {
     "ours": lambda: ours_binary("etcd"),
     "3.5.1": lambda: reference_binary("etcd"),
-    "3.7.4": lambda: go_etcd("3.7.4") / "etcd",
+    "3.7.5": lambda: go_etcd("3.7.5") / "etcd",
 }
 
 

@@ -90,7 +90,7 @@ def collect(folder, binary):
 
 
 def test_the_spans_are_those_of_upstream(tmp_path):
-    expected = collect(tmp_path / "upstream", go_etcd("3.7.4") / "etcd")
+    expected = collect(tmp_path / "upstream", go_etcd("3.7.5") / "etcd")
 
     assert all(expected.values())
     assert collect(tmp_path / "ours", ours_binary("etcd")) == expected

@@ -39,7 +39,7 @@ def state_of(player: Player) -> tuple[int, int, bytes]:
 @pytest.mark.parametrize("seed", [3])
 def test_a_mixed_cluster_stays_one(tmp_path: Path, seed: int) -> None:
     """m0 is real, m1 and m2 take turns; each step goes to another member, with the token of whichever gave it."""
-    real = go_etcd("3.5.36") / "etcd"  # Hash of 3.5.1 lacks the client URLs
+    real = go_etcd("3.5.37") / "etcd"  # Hash of 3.5.1 lacks the client URLs
     with start_etcd_cluster(tmp_path, 3, binaries=[real] * 3, flags=("--bcrypt-cost=4",)) as cluster:
         cluster.members[1].restart(binary=ours_binary("etcd"))
         cluster.members[2].restart(binary=ours_binary("etcd"))

@@ -29,7 +29,7 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.slow(order=4)
 
-GO = "3.6.17"
+GO = "3.6.18"
 STATUS = b"/etcdserverpb.Maintenance/Status"
 USUAL = [
     *list(RECIPES)[:6],

@@ -86,7 +86,7 @@ def level(output: bytes) -> bytes:
     output = re.sub(rb"(?m)^Note: this restore has no --initial-cluster.*\n", b"", output)
     output = re.sub(rb'"cluster-id": "\w+"', b'"cluster-id": ID', output)
     output = re.sub(rb'"took": [0-9.e-]+', b'"took": TOOK', output)
-    output = re.sub(rb"\b3\.5\.(1|33)\b", b"VERSION", output)
+    output = re.sub(rb"\b3\.5\.(1|37)\b", b"VERSION", output)
     output = re.sub(rb"(?s)\A(?!Error).*?\n\n(?=Usage:\n)", b"", output)  # Our help begins with the command's rules.
     return re.sub(rb"(?s)Usage:\n.*", lambda page: level_help(page[0]), output)
 

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow(order=5)
 
 
 def write_log(server_folder: Path) -> Path:
-    real = go_etcd("3.5.36") / "etcd"  # 3.5.1 stores no client URLs
+    real = go_etcd("3.5.37") / "etcd"  # 3.5.1 stores no client URLs
     with start_etcd(server_folder, binary=real) as server, Client(server.endpoint) as client:
         for depth in (1, 50, 51, 52, 100, NESTED_MAX):
             status = client.status("KV/Txn", nested_put(depth))

@@ -20,7 +20,7 @@ from tests.support.ours import ours_binary
 
 pytestmark = pytest.mark.slow(order=3)
 
-UPSTREAM = {"3.5": "3.5.36", "3.7": "3.7.4"}
+UPSTREAM = {"3.5": "3.5.37", "3.7": "3.7.5"}
 # Until the members' request timeout of 13 s is over, two open calls prove nothing.
 WAIT_SECONDS_MIN = 15
 WAIT_SECONDS_MAX = 60

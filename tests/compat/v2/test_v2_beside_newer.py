@@ -23,7 +23,7 @@ THROUGH_THE_LOG = [
 ]
 
 
-@pytest.mark.parametrize("version", ["3.6.17", "3.7.4"])
+@pytest.mark.parametrize("version", ["3.6.18", "3.7.5"])
 def test_v2_requests_are_refused_and_the_others_live(tmp_path, version):
     newer = go_etcd(version) / "etcd"
     with start_etcd_cluster(tmp_path, 3, binaries=[ours_binary("etcd"), newer, newer]) as cluster:

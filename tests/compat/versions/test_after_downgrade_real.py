@@ -29,7 +29,7 @@ def wait_version(cluster, version):
 @pytest.fixture
 def downgraded(tmp_path):
     """Our member and Go's, both still 3.6, in a cluster that has come down to 3.5."""
-    go = go_etcd("3.6.17")
+    go = go_etcd("3.6.18")
     with start_etcd_cluster(tmp_path, 2, binaries=[ours_binary("etcd"), go / "etcd"]) as cluster:
         cluster.members[0].restart(flags=["--behave-as=3.6"])
         wait_version(cluster, "3.6.0")
@@ -38,7 +38,7 @@ def downgraded(tmp_path):
         yield cluster
 
 
-@pytest.mark.parametrize("successor", ["ours", "3.5.36"])
+@pytest.mark.parametrize("successor", ["ours", "3.5.37"])
 def test_v2_indexes_agree_with_a_former_member_of_go(downgraded, successor):
     ours, other = downgraded.members
     ours.restart(flags=[])
@@ -68,7 +68,7 @@ def test_v2_writes_are_refused_if_a_later_snapshot_of_go_has_lost_count(downgrad
 
 
 def test_members_of_3_6_join_after_a_cancelled_downgrade_from_3_7(tmp_path):
-    go_etcd("3.6.17")
+    go_etcd("3.6.18")
     with SecuredCluster(tmp_path) as cluster:
         high, low = cluster.found(["3.7", "3.7"])
         cluster.wait_version("3.7")
@@ -76,7 +76,7 @@ def test_members_of_3_6_join_after_a_cancelled_downgrade_from_3_7(tmp_path):
         cluster.replace(low, "3.6")
         cluster.ask(high, call("Maintenance/Downgrade", pb.DowngradeRequest(action=pb.DowngradeRequest.CANCEL)))
 
-        for program in ("auto", "3.6.17"):
+        for program in ("auto", "3.6.18"):
             cluster.let_lead(high)
             newcomer = cluster.join(program, through=high)
             assert cluster.versions(newcomer)["etcdserver"].startswith("3.6")

@@ -66,7 +66,7 @@ def test_what_may_be_asked_and_how_it_is_refused(tmp_path: Path) -> None:
             seen.append(client.call("Maintenance/Hash", pb.HashRequest(), pb.HashResponse).hash)
             return seen
 
-    both = run_on_both(tmp_path, script, real=go_etcd("3.5.36") / "etcd")  # Hash of 3.5.1 lacks the client URLs
+    both = run_on_both(tmp_path, script, real=go_etcd("3.5.37") / "etcd")  # Hash of 3.5.1 lacks the client URLs
     assert both.ours == both.theirs
 
 

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.slow(order=5)
 
 
 def newer(program: str) -> Path:
-    return go_etcd("3.6.17") / program
+    return go_etcd("3.6.18") / program
 
 
 HASHES: Final = [
@@ -96,7 +96,7 @@ def test_hashes_are_told_alike(line: str, copy: Path) -> None:
 @pytest.mark.parametrize("line", MIGRATIONS)
 def test_a_migration_says_the_same(line: str, copy: Path, tmp_path: Path) -> None:
     other = Path(shutil.copytree(copy, tmp_path / "other"))
-    judge = go_etcd("3.7.4") / "etcdutl" if re.search(r"=3\.[78]", line) else newer("etcdutl")
+    judge = go_etcd("3.7.5") / "etcdutl" if re.search(r"=3\.[78]", line) else newer("etcdutl")
 
     assert run(ours_binary("etcdutl"), line, copy) == run(judge, line, other)
 

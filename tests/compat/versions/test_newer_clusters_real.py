@@ -52,8 +52,8 @@ def wait_checked(cluster, leader):
     cluster.wait("a corruption check", lambda: cluster.let_lead(leader) or leader.count(PASSED) > before)
 
 
-@pytest.mark.full(cases=["3.6.17"])
-@pytest.mark.parametrize("go", ["3.6.17", "3.7.4"])
+@pytest.mark.full(cases=["3.6.18"])
+@pytest.mark.parametrize("go", ["3.6.18", "3.7.5"])
 def test_a_full_member(tmp_path, go):
     go_etcd(go)
     name = go[:3]
@@ -105,11 +105,11 @@ WITHOUT_GO = [
 ]
 # Member 1 changes sides at each step. Each side leads one upgrade and one downgrade.
 WITH_GO = [
-    ("3.5", ["auto", "3.5.36", "3.5.36"], 0),
-    ("3.6", ["3.6", "3.6", "3.6.17"], 0),
-    ("3.7", ["3.7", "3.7.4", "3.7.4"], 2),
-    ("3.6", ["auto", "auto", "3.6.17"], 2),
-    ("3.5", ["auto", "3.5.36", "3.5.36"], 0),
+    ("3.5", ["auto", "3.5.37", "3.5.37"], 0),
+    ("3.6", ["3.6", "3.6", "3.6.18"], 0),
+    ("3.7", ["3.7", "3.7.5", "3.7.5"], 2),
+    ("3.6", ["auto", "auto", "3.6.18"], 2),
+    ("3.5", ["auto", "3.5.37", "3.5.37"], 0),
 ]
 
 
@@ -143,9 +143,9 @@ def test_up_to_3_7_and_back(tmp_path, steps):
 
 
 def test_auto_holds_the_cluster_back_and_says_so(tmp_path):
-    go_etcd("3.6.17")
+    go_etcd("3.6.18")
     with SecuredCluster(tmp_path) as cluster:
-        ours, _ = cluster.found(["auto", "3.6.17"])
+        ours, _ = cluster.found(["auto", "3.6.18"])
         advice = "to upgrade the cluster, restart this member with --behave-as=3.6"
         cluster.wait("the advice", lambda: ours.count(advice))
         assert cluster.versions(ours) == {"etcdserver": BEHAVIORS["3.5"].version, "etcdcluster": "3.5.0"}

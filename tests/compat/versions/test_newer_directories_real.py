@@ -45,7 +45,7 @@ def downgrade(cluster, running, target):
     wait_until(is_ready)
 
 
-@pytest.mark.parametrize("version", ["3.6.17", "3.7.4"])
+@pytest.mark.parametrize("version", ["3.6.18", "3.7.5"])
 def test_a_refused_start_changes_nothing(tmp_path, version):
     with start_etcd_cluster(tmp_path, 1, binaries=[go_etcd(version) / "etcd"]) as cluster:
         member = cluster.members[0]
@@ -63,14 +63,14 @@ def test_a_refused_start_changes_nothing(tmp_path, version):
 
 
 def test_a_directory_of_37_is_taken_over_after_two_downgrades(tmp_path):
-    with start_etcd_cluster(tmp_path, 1, binaries=[go_etcd("3.7.4") / "etcd"]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[go_etcd("3.7.5") / "etcd"]) as cluster:
         member = cluster.members[0]
         put_keys(member)
-        downgrade(cluster, "3.7.4", "3.6")
-        member.restart(binary=go_etcd("3.6.17") / "etcd", flags=["--downgrade-check-time=100ms"])
+        downgrade(cluster, "3.7.5", "3.6")
+        member.restart(binary=go_etcd("3.6.18") / "etcd", flags=["--downgrade-check-time=100ms"])
         # Upstream logs "the cluster has been downgraded" before it ends the job.
         wait_until(lambda: read_page(f"{member.peer_url}/downgrade/enabled", timeout=PATIENCE_SECONDS)[1] == b"false")
-        downgrade(cluster, "3.6.17", "3.5")
+        downgrade(cluster, "3.6.18", "3.5")
         member.restart(binary=ours_binary("etcd"), flags=[])
 
         assert count_keys(member) == KEYS
@@ -92,19 +92,19 @@ def test_our_snapshot_does_not_keep_the_storage_version_of_a_restored_one(tmp_pa
             etcdutl, "snapshot", "restore", tmp_path / name, "--data-dir", member.data_dir, "--name", member.name, *urls
         )
 
-    with start_etcd_cluster(tmp_path, 1, binaries=[go_etcd("3.7.4") / "etcd"]) as cluster:
+    with start_etcd_cluster(tmp_path, 1, binaries=[go_etcd("3.7.5") / "etcd"]) as cluster:
         member = cluster.members[0]
         put_keys(member)
         wait_until(lambda: "updated storage version" in member.log_path.read_text())
         save_and_restore("theirs", ours_binary("etcdutl"))
         member.restart(binary=ours_binary("etcd"), flags=["--behave-as=3.5"])
-        save_and_restore("ours", go_etcd("3.6.17") / "etcdutl")
-        member.restart(binary=go_etcd("3.6.17") / "etcd", flags=[])
+        save_and_restore("ours", go_etcd("3.6.18") / "etcdutl")
+        member.restart(binary=go_etcd("3.6.18") / "etcd", flags=[])
 
         assert count_keys(member) == KEYS
 
 
-@pytest.mark.parametrize("version", ["3.6.17", "3.7.4"])
+@pytest.mark.parametrize("version", ["3.6.18", "3.7.5"])
 def test_downgrades_are_answered_alike(tmp_path, version):
     """Up to the moment at which the cluster version falls, and after it."""
     lower = f"3.{int(version[2]) - 1}"

@@ -84,7 +84,7 @@ class Pair:
         return ours[1] + ours[2]
 
 
-@pytest.fixture(scope="module", params=["3.6.17", "3.7.4"])
+@pytest.fixture(scope="module", params=["3.6.18", "3.7.5"])
 def pair(request, tmp_path_factory) -> Iterator[Pair]:
     folder = tmp_path_factory.mktemp("outputs")
     binary = go_etcd(request.param) / "etcd"
@@ -110,7 +110,7 @@ def test_outputs_are_alike(pair: Pair, line: str) -> None:
 
 
 def test_what_only_3_7_has(pair: Pair) -> None:
-    if pair.version == "3.7.4":
+    if pair.version == "3.7.5":
         for line in LINES_OF_3_7:
             assert pair.check(line)
     else:
@@ -148,7 +148,7 @@ def test_we_have_their_flags(pair: Pair) -> None:
 
     for line in ("get --help", "del --help", "member list --help", "etcdutl --help"):
         assert set() < flags(line, False) <= flags(line, True)
-    if pair.version == "3.7.4":
+    if pair.version == "3.7.5":
         # Without the descriptions, which are our own.
         theirs, ours = (
             re.sub(r"(?m)^( {2,6}\S.*?   +)\S.*?( \(default .*\))?$", r"\1\2", pair.run("options", is_ours=is_ours)[1])

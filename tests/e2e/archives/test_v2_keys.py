@@ -268,7 +268,7 @@ def test_the_v2_index_does_not_go_back(member, tmp_path):
         assert ask(new, "GET", f"keys/token?wait=true&waitIndex={seen + 1}")[1]["errorCode"] == 401  # outdated
 
 
-@pytest.mark.parametrize("version", ["3.5.36", "3.7.4"])
+@pytest.mark.parametrize("version", ["3.5.37", "3.7.5"])
 def test_upstream_restores_such_a_file_and_keeps_no_outdated_keys(member, tmp_path, version):
     fill(member)
     assert save(member, tmp_path / "backup").returncode == 0

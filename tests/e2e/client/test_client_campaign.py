@@ -394,8 +394,8 @@ def endpoints_through(route, cluster, directory):
 SHORT: Final = {
     "ours plain direct": "h2",
     "ours secured direct": "nghttp2",
-    "3.5.36 plain direct": "nghttp2",
-    "3.5.36 secured direct": "h2",
+    "3.5.37 plain direct": "nghttp2",
+    "3.5.37 secured direct": "h2",
     "ours plain haproxy": "nghttp2",
     "ours secured nginx": "h2",
 }
@@ -403,8 +403,8 @@ LONG: Final = (
     *SHORT,
     "ours secured haproxy",
     "ours plain nginx",
-    "3.7.4 plain direct",
-    "3.7.4 secured direct",
+    "3.7.5 plain direct",
+    "3.7.5 secured direct",
     # Last, because the waiters of a run that ends with the panic keep retrying.
     "real plain direct",
     "real secured direct",
@@ -413,7 +413,7 @@ LONG: Final = (
 RUNS: Final = list(product(LONG, ("nghttp2", "h2")) if IS_LONG else SHORT.items())
 
 
-@pytest.mark.full(cases=["ours plain direct-h2", "ours plain haproxy-nghttp2", "3.5.36 secured direct-h2"])
+@pytest.mark.full(cases=["ours plain direct-h2", "ours plain haproxy-nghttp2", "3.5.37 secured direct-h2"])
 @pytest.mark.parametrize(("setting", "http2"), RUNS, indirect=["http2"])
 @pytest.mark.timeout(600 + ROUNDS * 30)
 def test_promises_hold_while_members_fail(setting, http2, tmp_path):
@@ -462,7 +462,7 @@ def test_promises_hold_while_members_fail(setting, http2, tmp_path):
 
 
 @pytest.mark.parametrize("workers", [1, 40])
-@pytest.mark.parametrize("program", ["ours", "3.5.36", *(["3.7.4"] if IS_LONG else [])])
+@pytest.mark.parametrize("program", ["ours", "3.5.37", *(["3.7.5"] if IS_LONG else [])])
 def test_the_cost_of_a_job_does_not_grow_with_the_workers(program, workers):
     """Each worker has a client of its own, as a process has."""
     jobs, taken = 20, []

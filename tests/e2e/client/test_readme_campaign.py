@@ -122,7 +122,7 @@ def wait_for_work(client, instances):
     )
 
 
-@pytest.mark.parametrize("program", ["ours", *(["3.5.36", "3.7.4"] if IS_LONG else [])])
+@pytest.mark.parametrize("program", ["ours", *(["3.5.37", "3.7.5"] if IS_LONG else [])])
 @pytest.mark.timeout(1800)
 def test_the_service_of_the_readme_keeps_running(program, tmp_path):
     stopping, threads = threading.Event(), ThreadPoolExecutor()

@@ -127,7 +127,7 @@ def reaches_quorum(answers, due):
     return first >= 0 and last < len(answers) and all(b - a < ANSWER_GAP_SECONDS_MAX for a, b in pairwise(near))
 
 
-@pytest.mark.parametrize("program", ["ours", *(["3.5.36", "3.7.4"] if IS_LONG else [])])
+@pytest.mark.parametrize("program", ["ours", *(["3.5.37", "3.7.5"] if IS_LONG else [])])
 @pytest.mark.timeout(900)
 def test_each_due_time_is_finished_once_while_instances_and_members_fail(program, tmp_path):
     faults = ["pause instance", "kill member", "kill instance", "cut quorum", "pause member", "cut member"]

@@ -308,7 +308,7 @@ def test_a_volume_that_is_mounted_while_the_member_waits_is_left_as_it_is(tmp_pa
 def test_one_name_that_agrees_does_not_lead_into_a_cluster_of_go(tmp_path):
     with Site(tmp_path, listed=1) as site:
         production, staging = site.machines[:2]
-        production.binary, production.flags = go_etcd("3.7.4") / "etcd", ["--initial-cluster-token=production"]
+        production.binary, production.flags = go_etcd("3.7.5") / "etcd", ["--initial-cluster-token=production"]
         production.start()
         site.wait_for_voters(1)
         site.listed = 3
@@ -332,8 +332,8 @@ def test_a_member_without_auto_join_shows_its_token(tmp_path):
         assert list(site.wait_for_voters(1)) == ["m1"]
 
 
-@pytest.mark.full(cases=["3.6.17"])
-@pytest.mark.parametrize("version", ["3.5.36", "3.6.17", "3.7.4"])
+@pytest.mark.full(cases=["3.6.18"])
+@pytest.mark.parametrize("version", ["3.5.37", "3.6.18", "3.7.5"])
 def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
     with Site(tmp_path, "https") as site:
         ours = site.machines[0]

@@ -135,8 +135,8 @@ async def _split_the_first(board: Board, clients: Clients, rng: random.Random) -
     await board.links.heal()
 
 
-@pytest.mark.full(cases=["go-3.7.4"])
-@pytest.mark.parametrize("version", ["3.7.4", *(["3.5.36", "3.6.17"] if IS_LONG else [])])
+@pytest.mark.full(cases=["go-3.7.5"])
+@pytest.mark.parametrize("version", ["3.7.5", *(["3.5.37", "3.6.18"] if IS_LONG else [])])
 @pytest.mark.parametrize("leads", ["ours", "go"])
 @pytest.mark.timeout(120 + ROUNDS * 30)
 def test_a_mixed_cluster_is_linearizable_when_its_leader_fails(tmp_path: Path, leads: str, version: str) -> None:

@@ -116,7 +116,7 @@ def test_live_and_a_dialog_outlive_a_login(stack, browser, tmp_path):
     assert not page.problems
 
 
-@pytest.mark.parametrize("whose", ["ours", "real", "3.7.4"])
+@pytest.mark.parametrize("whose", ["ours", "real", "3.7.5"])
 def test_a_reader_sees_the_leases_of_her_keys(stack, browser, tmp_path, whose):
     cluster, root = start(stack, tmp_path, whose)
     held = {0xA1: [b"/app/read"], 0xA2: [b"/app/own/1"], 0xA3: [b"/app/own/2", b"/secret"], 0xA4: [b"/other"], 0xA5: []}

@@ -62,6 +62,6 @@ def test_all_members_are_reached(tmp_path: Path) -> None:
             found.append(ask(page, secret))
         for overview in found:
             assert overview["verdict"]["text"] == "Healthy: tolerates 1 failure", overview["members"]
-            assert {member["version"] for member in overview["members"]} == {"3.5.33", "3.5.1"}
+            assert {member["version"] for member in overview["members"]} == {"3.5.37", "3.5.1"}
             assert sorted(member["release"] for member in overview["members"]) == ["", RELEASE, RELEASE]
             assert all("puts" in member["numbers"] for member in overview["members"])

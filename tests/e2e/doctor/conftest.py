@@ -9,6 +9,6 @@ def binding():
     need_binding()
 
 
-@pytest.fixture(params=["ours", "3.5.36", "3.6.17", "3.7.4"])
+@pytest.fixture(params=["ours", "3.5.37", "3.6.18", "3.7.5"])
 def executable(request):
     return "" if request.param == "ours" else str(go_etcd(request.param) / "etcd")

@@ -46,7 +46,7 @@ def script(folder, *, usual, m1):
     return str(path)
 
 
-@pytest.mark.full(cases=["3.6.17"])
+@pytest.mark.full(cases=["3.6.18"])
 def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(executable, tmp_path, monkeypatch):
     with (
         EtcdCluster(executable=executable, root_password="secret") as cluster,
@@ -170,7 +170,7 @@ def test_a_clock_that_is_ahead_and_a_slow_disk(tmp_path):
 
 
 def test_members_of_two_versions(tmp_path):
-    program = script(tmp_path, usual=go_etcd("3.5.36") / "etcd", m1=go_etcd("3.6.17") / "etcd")
+    program = script(tmp_path, usual=go_etcd("3.5.37") / "etcd", m1=go_etcd("3.6.18") / "etcd")
     with EtcdCluster(executable=program) as cluster:
         found = report(cluster, ["versions"], only("versions", "members"), until=is_complete)
 
@@ -289,7 +289,7 @@ def test_members_that_cannot_be_reached_from_here_are_no_lost_quorum(tmp_path):
         assert found["authentication"]["text"].endswith(f" at {cluster.endpoints[0]}.")
 
 
-@pytest.mark.parametrize("executable", ["ours", "3.5.36"], indirect=True)
+@pytest.mark.parametrize("executable", ["ours", "3.5.37"], indirect=True)
 def test_a_learner_is_not_taken_for_a_dead_cluster(tmp_path, executable):
     port = free_port()
     with EtcdServer(executable=executable) as server:
@@ -331,7 +331,7 @@ def test_a_member_that_never_started_and_flags_that_are_wrong():
         assert "there is no check 'nope'" in ctl_at(server, "doctor", "--skip=nope").stderr
 
 
-@pytest.mark.full(cases=["3.6.17"])
+@pytest.mark.full(cases=["3.6.18"])
 def test_history_that_a_retention_keeps_is_no_finding(executable, monkeypatch):
     monkeypatch.setattr("etcdkit.admin.doctor.checks.OLD_REVISIONS_MAX", 0)
     for retention, expected in (("0", ["history"]), ("1h", [])):
@@ -347,7 +347,7 @@ def test_history_that_a_retention_keeps_is_no_finding(executable, monkeypatch):
         assert [finding.check for finding in found.findings] == expected
 
 
-@pytest.mark.parametrize("executable", ["ours", "3.5.36"], indirect=True)
+@pytest.mark.parametrize("executable", ["ours", "3.5.37"], indirect=True)
 def test_keys_at_the_peer_port(tmp_path, executable):
     authority = Authority(tmp_path, "ca")
     own = authority.issue("client")
@@ -362,7 +362,7 @@ def test_keys_at_the_peer_port(tmp_path, executable):
         assert found["authentication"]["text"].startswith("The peer port serves keys")
 
 
-@pytest.mark.parametrize("executable", ["ours", "3.5.36"], indirect=True)
+@pytest.mark.parametrize("executable", ["ours", "3.5.37"], indirect=True)
 def test_v2_keys_beside_v3_authentication(executable):
     with EtcdServer(executable=executable, flags=["--enable-v2=true"], root_password="secret") as server:
         report(server, [], only("authentication"))

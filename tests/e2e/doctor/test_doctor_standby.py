@@ -99,7 +99,7 @@ def wait_for_no_lag(target):
     report(target, [], STANDBY, until=lambda found: found["standby_lag"] == 0 and is_complete(found))
 
 
-@pytest.mark.parametrize("sites", ["ours", "3.7.4"], indirect=True)
+@pytest.mark.parametrize("sites", ["ours", "3.7.5"], indirect=True)
 def test_commands_for_the_cluster_work_beside_a_standby_with_a_password(sites):
     for command in ("user add root:secret", "user grant-role root root", "auth enable"):
         assert ctl_at(sites.target, *command.split(), PATIENT).returncode == 0

@@ -53,7 +53,7 @@ $ etcdctl endpoint health
 $ etcdctl snapshot save backup.db 2>/dev/null
 Snapshot saved at backup.db
 $ curl -s http://127.0.0.1:2379/version
-{"etcdserver":"3.5.33","etcdcluster":"3.5.0"}
+{"etcdserver":"3.5.37","etcdcluster":"3.5.0"}
 """
 
 

@@ -318,7 +318,7 @@ def test_a_learner_a_stranger_and_a_removed_member(tmp_path):
         assert donor.count("sending a snapshot") == 1
 
 
-@pytest.mark.parametrize("version", ["3.5.1", "3.6.17"])
+@pytest.mark.parametrize("version", ["3.5.1", "3.6.18"])
 def test_beside_an_upstream_leader(tmp_path, version):
     upstream = reference_binary("etcd") if version == "3.5.1" else go_etcd(version) / "etcd"
     own_flags = [[f"--behave-as={version[:3]}"]] * 2 + [[]]

@@ -69,7 +69,7 @@ def level(output: bytes) -> bytes:
     output = re.sub(rb'"took":"(now|\d+ seconds? ago)"', b'"took":DURATION', output)
     output = re.sub(rb'("environment-variable":"\w+)=[^"]*', rb"\1", output)  # only upstream shows the value
     output = re.sub(rb',"stacktrace":"[^"]*"', b"", output)
-    output = re.sub(rb"\b3\.5\.(1|33)\b(?=\n)", b"VERSION", output)
+    output = re.sub(rb"\b3\.5\.(1|37)\b(?=\n)", b"VERSION", output)
     output = re.sub(rb'("RaftIndex" : \d+\n)"RaftTerm" : \d+\n', rb"\1", output)  # 3.5.1 repeats that of the header
     output = re.sub(rb"(?s)NAME:\n.*?--write-out=\"simple\"[^\n]*\n\n", lambda page: level_help(page[0]), output)
     if b"| ENDPOINT" in output or b"ENDPOINT     | HEALTH" in output:

@@ -14,12 +14,12 @@ from typing import Any, Protocol
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.support.harness import EtcdProcess, free_port, start_etcd
-from tests.support.machine import go_etcd
+from tests.support.machine import GO_VERSIONS, go_etcd
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
-NEWER_VERSIONS = ("3.6.17", "3.7.4")
+NEWER_VERSIONS = GO_VERSIONS[1:]
 POLL_SECONDS = 0.05
 
 

@@ -119,7 +119,7 @@ class Member:
         port: int | None = None,
         cluster_id: int = CLUSTER,
         timeouts: Timeouts = QUICK,
-        version: str = "3.5.33",
+        version: str = "3.5.37",
         minimum: str = "3.0.0",
     ) -> None:
         directory.mkdir(exist_ok=True)

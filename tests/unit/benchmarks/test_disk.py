@@ -38,7 +38,7 @@ def test_a_volume_counts_only_its_own_writes(bench):
 
 @pytest.mark.full
 def test_one_aged_store_serves_all_rounds_and_is_compacted_even_when_idle(bench, capsys):
-    go_etcd("3.7.4")
+    go_etcd("3.7.5")
     run = run_all(bench, catalogue.select(["disk-aged"]), 2, Contender.OURS)
 
     assert [len(result.samples[Contender.OURS]) for result in run.results] == [2] * 9

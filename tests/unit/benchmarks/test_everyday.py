@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow(order=5)
 
 @pytest.fixture(scope="module")
 def bench(tmp_path_factory):
-    go_etcd("3.7.4")
+    go_etcd("3.7.5")
     return Workbench(tmp_path_factory.mktemp("everyday"), quick=True)
 
 

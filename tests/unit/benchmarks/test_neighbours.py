@@ -56,7 +56,7 @@ def test_the_table_does_not_run_without_a_memory_limit(monkeypatch):
 
 @pytest.mark.slow(order=5)
 def test_a_row_fails_with_the_error_of_a_neighbour(tmp_path, monkeypatch):
-    go_etcd("3.7.4")
+    go_etcd("3.7.5")
     need_program("go")
     monkeypatch.setenv(REFERENCE_VARIABLE, str(Path(sys.executable).with_name("etcd")))
     program = build_go_client("neighbours/*.go", tmp_path / "clients")

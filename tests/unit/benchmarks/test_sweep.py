@@ -65,7 +65,7 @@ def test_the_seed_alone_decides_the_keys():
 def test_a_command_is_measured_without_its_start(lab):
     row = costing(lambda case: 50 + case.size * 2 if case.side == OURS else 5 + case.size, Cost.COMMAND)
 
-    assert measure(row, lab, SHAPE, 2).seconds == {OURS: (20, 218), "3.7.4": (10, 109)}
+    assert measure(row, lab, SHAPE, 2).seconds == {OURS: (20, 218), "3.7.5": (10, 109)}
 
 
 @pytest.mark.parametrize(

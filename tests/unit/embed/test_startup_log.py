@@ -15,7 +15,7 @@ def test_settings_are_logged_under_etcds_names() -> None:
     entry = lines.lines[0]
 
     assert entry["msg"] == "starting an etcd server"
-    assert (entry["etcd-version"], entry["etcdkit-release"]) == ("3.5.33", RELEASE)
+    assert (entry["etcd-version"], entry["etcdkit-release"]) == ("3.5.37", RELEASE)
     assert (entry["election-timeout"], entry["auto-compaction-retention"]) == ("1s", "1h30m0s")
     assert (entry["member-dir"], entry["quota-size-bytes"]) == ("default.etcd/member", 2147483648)
 

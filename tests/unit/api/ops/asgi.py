@@ -71,7 +71,7 @@ class FakeMember:
         self.read_errors: dict[bool, EtcdError] = {}  # by serializable
 
     def versions(self) -> dict[str, str]:
-        return {"etcdserver": "3.5.33", "etcdcluster": "3.5.0"}
+        return {"etcdserver": "3.5.37", "etcdcluster": "3.5.0"}
 
     def alarms(self) -> Sequence[RaisedAlarm]:
         return self.raised

@@ -25,7 +25,7 @@ def get(member: FakeMember, target: str, method: str = "GET") -> Reply:
 def test_version() -> None:
     reply = get(FakeMember(), "/version")
 
-    assert (reply.status, reply.body) == (200, '{"etcdserver":"3.5.33","etcdcluster":"3.5.0"}')
+    assert (reply.status, reply.body) == (200, '{"etcdserver":"3.5.37","etcdcluster":"3.5.0"}')
     assert reply.headers["content-type"] == "application/json"
 
 

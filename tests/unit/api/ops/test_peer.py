@@ -34,7 +34,7 @@ def test_ids_beyond_what_javascript_counts_are_written_in_full() -> None:
 
 
 def test_the_version() -> None:
-    assert json.loads(get("/version").body) == {"etcdserver": "3.5.33", "etcdcluster": "3.5.0"}
+    assert json.loads(get("/version").body) == {"etcdserver": "3.5.37", "etcdcluster": "3.5.0"}
 
 
 def test_a_probe_is_told_the_time() -> None:

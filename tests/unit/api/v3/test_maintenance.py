@@ -45,7 +45,7 @@ def test_status(tmp_path: Path) -> None:
             status = await api.ask(api.maintenance.status, StatusRequest(), StatusResponse)
 
             member = api.server.raft
-            assert (status.leader, status.raftTerm, status.version) == (api.server.member_id, 2, "3.5.33")
+            assert (status.leader, status.raftTerm, status.version) == (api.server.member_id, 2, "3.5.37")
             assert (status.raftIndex, status.raftAppliedIndex) == (member.applied_index, member.applied_index)
             assert 0 < status.dbSizeInUse <= status.dbSize
             assert (list(status.errors), status.isLearner, status.header.revision) == ([], False, 2)

@@ -43,7 +43,7 @@ def test_a_wrong_word_is_followed_by_the_right_ones(capfd: pytest.CaptureFixture
 
 @pytest.mark.parametrize(
     ("arguments", "variables", "version"),
-    [([], {}, "3.5.33"), (["--behave-as=3.6"], {}, "3.6.14"), ([], {"ETCD_BEHAVE_AS": "3.7"}, "3.7.1")],
+    [([], {}, "3.5.37"), (["--behave-as=3.6"], {}, "3.6.18"), ([], {"ETCD_BEHAVE_AS": "3.7"}, "3.7.5")],
 )
 def test_the_printed_version_follows_behave_as(capfd, arguments, variables, version):
     with pytest.raises(EarlyExit):

@@ -36,7 +36,7 @@ def put(member, path="/1/a", expire_ns=0):
 
 
 @pytest.mark.parametrize(
-    ("version", "is_refused"), [("3.6.0-rc.1", True), ("4.0.0", True), ("3.5.36", False), ("", False), ("x", False)]
+    ("version", "is_refused"), [("3.6.0-rc.1", True), ("4.0.0", True), ("3.5.37", False), ("", False), ("x", False)]
 )
 def test_only_a_version_that_is_known_to_be_newer_refuses(tmp_path, version, is_refused):
     async def scenario():
@@ -59,7 +59,7 @@ def test_during_a_downgrade_from_3_6_a_silent_member_refuses(tmp_path):
             with pytest.raises(V2Unsupported, match=r"member b2 \(other\), which may still run.*or remove it"):
                 await put(member)
 
-            versions[OTHER.id] = "3.5.36"
+            versions[OTHER.id] = "3.5.37"
             await put(member)
             versions[OTHER.id] = ""
             member.membership.set_downgrade("3.4.0", mirror=False)
@@ -104,7 +104,7 @@ def test_a_request_waits_for_the_first_answer_but_not_for_ever(tmp_path):
             versions[OTHER.id] = None
             waiting = put(member)
             await asyncio.sleep(0)
-            versions[OTHER.id] = "3.6.17"
+            versions[OTHER.id] = "3.6.18"
             with pytest.raises(V2Unsupported):
                 await waiting
 
@@ -118,13 +118,13 @@ def test_keys_expire_only_when_the_newer_member_has_gone(tmp_path):
     async def scenario():
         async with beside_another(tmp_path) as (member, versions):
             await put(member, expire_ns=member.v2_keys.wall_ns() + 1)
-            for version in ("3.6.17", None):
+            for version in ("3.6.18", None):
                 versions[OTHER.id] = version
                 member.v2_keys.propose_sync()
                 await member.wait_quiet()
                 assert member.state.v2store.has_ttl_keys()
 
-            versions[OTHER.id] = "3.6.17"
+            versions[OTHER.id] = "3.6.18"
             member.membership.remove_member(OTHER.id, mirror=False)
             member.v2_keys.propose_sync()
             await member.wait_quiet()
@@ -159,7 +159,7 @@ def test_a_member_catches_up_before_it_chooses_the_form_of_its_attributes(tmp_pa
     async def scenario():
         async with open_member(tmp_path) as member:
             await member.elect()
-            member.peers.newer._version_of = {member.member_id: "", OTHER.id: "3.7.4"}.get
+            member.peers.newer._version_of = {member.member_id: "", OTHER.id: "3.7.5"}.get
 
             async def catch_up(service):
                 member.membership.add_member(OTHER, mirror=False)

@@ -10,7 +10,7 @@ def test_the_headers_are_etcds_and_our_store_format() -> None:
 
     assert dict(own.headers()) == {
         "X-Server-From": "ab",
-        "X-Server-Version": "3.5.33",
+        "X-Server-Version": "3.5.37",
         "X-Min-Cluster-Version": "3.0.0",
         "X-Etcd-Cluster-Id": "cd",
         "X-Peerurls": "http://a:1,http://b:1",

@@ -19,9 +19,9 @@ def test_compatible(version: str, minimum: str) -> None:
 @pytest.mark.parametrize(
     ("version", "minimum", "why"),
     [
-        ("2.9.9", "2.0.0", "remote version is too low: remote[a]=2.9.9, local=3.5.33"),
-        ("", "", "remote version is too low: remote[a]=2.0.0, local=3.5.33"),
-        ("3.9.0", "3.6.0", "local version is too low: remote[a]=3.9.0, local=3.5.33"),
+        ("2.9.9", "2.0.0", "remote version is too low: remote[a]=2.9.9, local=3.5.37"),
+        ("", "", "remote version is too low: remote[a]=2.0.0, local=3.5.37"),
+        ("3.9.0", "3.6.0", "local version is too low: remote[a]=3.9.0, local=3.5.37"),
         ("three", "3.0.0", "remote version cannot be read"),
         ("3.5.1", "x", "remote version cannot be read"),
         ("9" * 5_000 + ".0.0", "3.0.0", "remote version cannot be read"),
@@ -34,5 +34,5 @@ def test_incompatible(version: str, minimum: str, why: str) -> None:
 
 
 def test_only_semantic_versions_are_read() -> None:
-    assert parse_major_minor("3.5.33") == (3, 5)
+    assert parse_major_minor("3.5.37") == (3, 5)
     assert parse_major_minor("3.5") is parse_major_minor("v3.5.0") is parse_major_minor("\u0663.5.1") is None
