@@ -33,7 +33,8 @@ from benchmarks.secured import with_client_certificates
 WARM_UP_UPDATES: Final = 200
 # Two commits of the store: each comes a second after the first update that the last one did not have.
 UPDATES: Final = 122
-IDLE_SECONDS: Final = 3
+# A multiple of the times between two probes of a peer, and between two reviews of its certificate.
+IDLE_SECONDS: Final = 21
 HEARTBEAT_SECONDS: Final = 0.1
 # The resolution of the event loop's timers. A leader tells its followers of a commit after this time.
 TIMER_SECONDS: Final = 0.001

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -60,6 +61,13 @@ int sched_yield() {
 // The watchdog's alarm would come by the real clock. This still makes one system call.
 int setitimer(__itimer_which_t which, const struct itimerval *, struct itimerval *old) {
     return syscall(SYS_setitimer, which, &(struct itimerval){}, old);
+}
+
+// A member reacts to its reads from the disk, which depend on what else uses the page cache.
+int getrusage(__rusage_who_t who, struct rusage *usage) {
+    int result = syscall(SYS_getrusage, who, usage);
+    usage->ru_inblock = usage->ru_majflt = 0;
+    return result;
 }
 
 // The driver gets the event loop's epoll, to see whether the member has work.
