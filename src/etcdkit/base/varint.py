@@ -1,6 +1,9 @@
 """Protobuf's variable-length integers, for the few places that build or read messages as plain bytes."""
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:  # only mypyc needs it
+    from mypy_extensions import u64
 
 _PAIRS: Final = 1 << 14  # what two groups of seven bits hold
 _BYTES: Final = [bytes((n,)) for n in range(256)]
@@ -19,7 +22,7 @@ def encode_varint(value: int) -> bytes:
     """Return `value` as protobuf encodes it; a negative int64 takes ten bytes."""
     if 0 <= value < 16384:
         return LAST_GROUPS[value]
-    if value >> 62:  # the mask is a long integer, which is slow in compiled code
+    if not 0 <= value < 1 << 61:  # the mask is a long integer, which is slow in compiled code
         value &= 0xFFFF_FFFF_FFFF_FFFF
     encoded = encode_low_groups(value)
     value >>= 14
@@ -34,20 +37,20 @@ def decode_varint(data: bytes, position: int, *, may_overflow: bool = False) -> 
 
     `may_overflow`: ignore the excess bits of the tenth byte, as upstream's parsers do.
     """
-    value = shift = 0
-    while True:
-        if position >= len(data):
-            raise ValueError("varint is cut off")
-        byte = data[position]
+    # A machine word: with `int`, each byte of an id would make new long integers.
+    value: u64 = 0
+    shift: u64 = 0
+    while position < len(data):
+        byte: u64 = data[position]
         position += 1
-        value |= (byte & 0x7F) << shift
+        if shift == 63:
+            if byte > 127:
+                raise ValueError("varint is longer than ten bytes")
+            if byte > 1 and not may_overflow:
+                raise ValueError("varint passes 64 bits")
+            byte &= 1
+        value |= (byte & 127) << shift
         if byte < 128:
-            break
+            return int(value), position
         shift += 7
-        if shift > 63:
-            raise ValueError("varint is longer than ten bytes")
-    if value >> 64:
-        if not may_overflow:
-            raise ValueError("varint passes 64 bits")
-        value &= 0xFFFF_FFFF_FFFF_FFFF
-    return value, position
+    raise ValueError("varint is cut off")

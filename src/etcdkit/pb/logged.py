@@ -10,13 +10,7 @@ from typing import Any
 from google.protobuf.message import DecodeError
 
 from etcdkit.base.varint import decode_varint, encode_varint
-
-VARINT = 0
-FIXED_64 = 1
-LENGTH_DELIMITED = 2
-GROUP_START = 3
-GROUP_END = 4
-FIXED_32 = 5
+from etcdkit.pb.field_reader import FIXED_32, FIXED_64, GROUP_END, GROUP_START, LENGTH_DELIMITED, VARINT
 
 
 def parse_logged(message_class: Any, data: bytes) -> Any:

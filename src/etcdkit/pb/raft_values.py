@@ -9,10 +9,12 @@ what etcd writes. The decoders accept both forms.
 Upstream: raft/raftpb/raft.proto.
 """
 
+from functools import lru_cache
 from typing import Final
 
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb import raft_pb2
+from etcdkit.pb.field_reader import LENGTH_DELIMITED, VARINT, FieldReader
 
 ENTRY_NORMAL: Final = 0
 ENTRY_CONF_CHANGE: Final = 1
@@ -20,6 +22,28 @@ ENTRY_CONF_CHANGE_V2: Final = 2
 
 # The snapshot field of a message without a snapshot: it is not nullable in 3.5, so Go writes one of zeros.
 _NO_SNAPSHOT: Final = b"\x4a\x0a\x12\x08\x0a\x02\x28\x00\x10\x00\x18\x00"
+
+# The tags of raftpb.Entry.
+_ENTRY_TYPE: Final = 1 << 3 | VARINT
+_ENTRY_TERM: Final = 2 << 3 | VARINT
+_ENTRY_INDEX: Final = 3 << 3 | VARINT
+_ENTRY_DATA: Final = 4 << 3 | LENGTH_DELIMITED
+# Those of raftpb.Message that come over the network.
+_TYPE: Final = 1 << 3 | VARINT
+_TO: Final = 2 << 3 | VARINT
+_FROM: Final = 3 << 3 | VARINT
+_TERM: Final = 4 << 3 | VARINT
+_LOG_TERM: Final = 5 << 3 | VARINT
+_INDEX: Final = 6 << 3 | VARINT
+_ENTRIES: Final = 7 << 3 | LENGTH_DELIMITED
+_COMMIT: Final = 8 << 3 | VARINT
+_SNAPSHOT: Final = 9 << 3 | LENGTH_DELIMITED
+_REJECT: Final = 10 << 3 | VARINT
+_REJECT_HINT: Final = 11 << 3 | VARINT
+_CONTEXT: Final = 12 << 3 | LENGTH_DELIMITED
+
+_MSG_SNAP: Final[int] = raft_pb2.MsgSnap
+_MESSAGE_TYPE_MAX: Final[int] = max(raft_pb2.MessageType.values())
 
 
 class Entry:
@@ -59,13 +83,31 @@ class Entry:
 
     def encode_head(self) -> bytes:
         """Return the encoding up to the data, which stands last and may be too large to copy."""
-        head = b"\x08%c\x10%b\x18%b" % (self.type, encode_varint(self.term), encode_varint(self.index))
-        return head + b'"' + encode_varint(len(self.data)) if self.data else head
+        kind, term, index = encode_varint(self.type), encode_varint(self.term), encode_varint(self.index)
+        if not self.data:
+            return b"\x08%b\x10%b\x18%b" % (kind, term, index)
+        return b"\x08%b\x10%b\x18%b\x22%b" % (kind, term, index, encode_varint(len(self.data)))
 
     @staticmethod
     def decode(data: bytes) -> Entry:
         """Return the entry that `data` holds. Raise google.protobuf.message.DecodeError on garbage."""
-        return Entry.from_pb(raft_pb2.Entry.FromString(data))
+        return Entry.decode_part(data, 0, len(data))
+
+    @staticmethod
+    def decode_part(data: bytes, start: int, end: int) -> Entry:
+        """As `decode`, for `data[start:end]`. An unknown type is ignored, like an unknown field."""
+        entry = Entry()
+        field = FieldReader(data, start, end)
+        while field.read():
+            if field.tag == _ENTRY_TYPE and field.number <= ENTRY_CONF_CHANGE_V2:
+                entry.type = field.number
+            elif field.tag == _ENTRY_TERM:
+                entry.term = field.number
+            elif field.tag == _ENTRY_INDEX:
+                entry.index = field.number
+            elif field.tag == _ENTRY_DATA:
+                entry.data = field.content()
+        return entry
 
     @staticmethod
     def from_pb(message: raft_pb2.Entry) -> Entry:
@@ -258,34 +300,31 @@ class Message:
     def encode(self) -> bytes:
         """Return the message as raftpb.Message of 3.5, which every version reads."""
         parts = [
-            b"\x08%b\x10%b\x18%b\x20%b\x28%b\x30%b"
+            b"\x08%b%b\x20%b\x28%b\x30%b"
             % (
                 encode_varint(self.type),
-                encode_varint(self.to),
-                encode_varint(self.from_),
+                _encode_addresses(self.to, self.from_),
                 encode_varint(self.term),
                 encode_varint(self.log_term),
                 encode_varint(self.index),
             )
         ]
         for entry in self.entries:
-            encoded = entry.encode()
-            parts.append(b":" + encode_varint(len(encoded)))
-            parts.append(encoded)
-        parts.append(b"\x40" + encode_varint(self.commit))
-        if self.snapshot is None:
-            parts.append(_NO_SNAPSHOT)
-        else:
-            encoded = self.snapshot.to_pb().SerializeToString()
-            parts += (b"\x4a" + encode_varint(len(encoded)), encoded)
-        parts.append(b"\x50%c\x58%b" % (self.reject, encode_varint(self.reject_hint)))
+            head = entry.encode_head()
+            parts += (b"\x3a" + encode_varint(len(head) + len(entry.data)), head, entry.data)
+        snapshot = _NO_SNAPSHOT
+        if self.snapshot is not None:
+            snapshot = _encode_field(b"\x4a", self.snapshot.to_pb().SerializeToString())
+        parts.append(
+            b"\x40%b%b\x50%b\x58%b"
+            % (encode_varint(self.commit), snapshot, encode_varint(self.reject), encode_varint(self.reject_hint))
+        )
         if self.context:
-            parts += (b"\x62" + encode_varint(len(self.context)), self.context)
+            parts.append(_encode_field(b"\x62", self.context))
         if self.vote:
             parts.append(b"\x68" + encode_varint(self.vote))
         for response in self.responses:
-            encoded = response.encode()
-            parts += (b"\x72" + encode_varint(len(encoded)), encoded)
+            parts.append(_encode_field(b"\x72", response.encode()))
         return b"".join(parts)
 
     @staticmethod
@@ -295,23 +334,38 @@ class Message:
         The snapshot is decoded only in a MsgSnap. `vote` and `responses` are for the node's own threads and never come
         over the network. An unknown type becomes MsgHup, which no member may send.
         """
-        message = raft_pb2.Message.FromString(data)
-        entries = message.entries
-        is_snapshot = message.type == raft_pb2.MsgSnap
-        return Message(
-            message.type,
-            message.to,
-            getattr(message, "from"),
-            message.term,
-            message.logTerm,
-            message.index,
-            [Entry(entry.Term, entry.Index, entry.Type, entry.Data) for entry in entries] if entries else None,
-            message.commit,
-            snapshot=Snapshot.from_pb(message.snapshot) if is_snapshot else None,
-            reject=message.reject,
-            reject_hint=message.rejectHint,
-            context=message.context,
-        )
+        message = Message(0)
+        snapshot_start = snapshot_end = 0
+        field = FieldReader(data, 0, len(data))
+        while field.read():
+            tag = field.tag
+            if tag == _TYPE and field.number <= _MESSAGE_TYPE_MAX:
+                message.type = field.number
+            elif tag == _TO:
+                message.to = field.number
+            elif tag == _FROM:
+                message.from_ = field.number
+            elif tag == _TERM:
+                message.term = field.number
+            elif tag == _LOG_TERM:
+                message.log_term = field.number
+            elif tag == _INDEX:
+                message.index = field.number
+            elif tag == _ENTRIES:
+                message.entries.append(Entry.decode_part(data, field.start, field.end))
+            elif tag == _COMMIT:
+                message.commit = field.number
+            elif tag == _SNAPSHOT:
+                snapshot_start, snapshot_end = field.start, field.end
+            elif tag == _REJECT:
+                message.reject = field.number != 0
+            elif tag == _REJECT_HINT:
+                message.reject_hint = field.number
+            elif tag == _CONTEXT:
+                message.context = field.content()
+        if message.type == _MSG_SNAP:
+            message.snapshot = Snapshot.from_pb(raft_pb2.Snapshot.FromString(data[snapshot_start:snapshot_end]))
+        return message
 
     def to_pb(self) -> raft_pb2.Message:
         message = raft_pb2.Message(
@@ -353,3 +407,13 @@ class Message:
             context=message.context,
             responses=[Message.from_pb(response) for response in message.responses],
         )
+
+
+@lru_cache(maxsize=64)
+def _encode_addresses(to: int, from_: int) -> bytes:
+    """An id has ten bytes, so the two took longer than the rest of a message."""
+    return b"\x10%b\x18%b" % (encode_varint(to), encode_varint(from_))
+
+
+def _encode_field(tag: bytes, content: bytes) -> bytes:
+    return b"%b%b%b" % (tag, encode_varint(len(content)), content)

@@ -4,9 +4,8 @@ An entry's data is an InternalRaftRequest: the request in the field whose number
 request id in field 100. The request's bytes are copied into it, so the caller gives its canonical encoding.
 
 3.4 and 3.5 members also write a v2 `Request` without an InternalRaftRequest around it (member attributes, the cluster
-version, requests of v2 clients). The decoder tries InternalRaftRequest first. A v2 Request has its method string in
-field 2, where InternalRaftRequest has an embedded message: so this fails or finds no known field, and the decoder tries
-the v2 Request.
+version, requests of v2 clients). A v2 Request has its method string in field 2, where InternalRaftRequest has an
+embedded v2 Request. No method can be parsed as one, so the decoder tells them apart by trying that.
 
 If a request could be parsed when it was proposed, its entry must always be readable: an entry that cannot be decoded
 stops the member at every start. So if the protobuf library refuses its unknown fields, it is parsed without them.
@@ -21,6 +20,7 @@ from google.protobuf.message import DecodeError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.varint import LAST_GROUPS, encode_low_groups, encode_varint
 from etcdkit.pb import etcdserver_pb2, raft_internal_pb2
+from etcdkit.pb.field_reader import LENGTH_DELIMITED, VARINT, FieldReader
 from etcdkit.pb.logged import parse_logged
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
 
@@ -64,6 +64,16 @@ _NAMES: Final = {
 _TAGS: Final = {kind: encode_varint(kind << 3 | 2) for kind in _NAMES if kind != 100}
 _HEADER_TAG: Final = encode_varint(100 << 3 | 2)
 _ID_TAG: Final = encode_varint(1 << 3)
+# The message class of each kind except V2, by the tag of its field.
+_CLASSES: Final[dict[int, Any]] = {
+    kind << 3 | LENGTH_DELIMITED: type(getattr(raft_internal_pb2.InternalRaftRequest(), _NAMES[kind])) for kind in _TAGS
+}
+# Other tags of InternalRaftRequest, and those of its header. Both have an id in field 1.
+_ID_FIELD: Final = 1 << 3 | VARINT
+_V2_FIELD: Final = V2 << 3 | LENGTH_DELIMITED
+_HEADER_FIELD: Final = 100 << 3 | LENGTH_DELIMITED
+_USERNAME_FIELD: Final = 2 << 3 | LENGTH_DELIMITED
+_AUTH_REVISION_FIELD: Final = 3 << 3 | VARINT
 
 
 class Proposal:
@@ -155,41 +165,54 @@ def decode_entry_data(data: bytes) -> Proposal:
     Raise InvariantError if its kind is unknown: to skip it would let members diverge.
     """
     try:
-        internal = raft_internal_pb2.InternalRaftRequest.FromString(data)
-    except DecodeError:
-        proposal = _decode_v2(data)
-        if proposal is not None:
-            return proposal
-        internal = _parse_with_odd_fields(data)
-    for field, value in internal.ListFields():
-        if field.number == V2:
-            return Proposal(V2, value.ID, value)
-        if field.name in _KIND_BY_NAME:
-            request_id = internal.header.ID or internal.ID
-            return Proposal(_KIND_BY_NAME[field.name], request_id, value, _auth_info_of(internal.header))
-    proposal = _decode_v2(data)
-    if proposal is None:
+        return _decode(data)
+    except DecodeError as error:
+        raise InvariantError(f"an entry of {len(data)} bytes is no request: {error}") from error
+
+
+def _decode(data: bytes) -> Proposal:
+    """As in protobuf, the parts of a field that comes twice are merged. Of several requests, the lowest kind counts."""
+    request_id = tag = 0
+    body = header = b""
+    field = FieldReader(data, 0, len(data))
+    while field.read():
+        if field.tag == _ID_FIELD:
+            request_id = field.number
+        elif field.tag == _HEADER_FIELD:
+            header += field.content()
+        elif field.tag == tag:
+            body += field.content()
+        elif (not tag or field.tag < tag) and (field.tag == _V2_FIELD or field.tag in _CLASSES):
+            tag, body = field.tag, field.content()
+    if not tag:
         raise InvariantError(f"an entry of {len(data)} bytes holds no request that this version knows")
+    if tag == _V2_FIELD:
+        request = _parse_v2(data, body)
+        return Proposal(V2, request.ID, request)
+    proposal = Proposal(tag >> 3, request_id, parse_logged(_CLASSES[tag], body))
+    _read_header(header, proposal)
     return proposal
 
 
-def _auth_info_of(header: Any) -> AuthInfo:
-    return AuthInfo(header.username, header.auth_revision) if header.auth_revision else NO_AUTH_INFO
-
-
-_KIND_BY_NAME: Final = {name: number for number, name in _NAMES.items() if name not in ("header", "ID")}
-
-
-def _decode_v2(data: bytes) -> Proposal | None:
+def _parse_v2(data: bytes, second_field: bytes) -> etcdserver_pb2.Request:
     try:
-        request = etcdserver_pb2.Request.FromString(data)
+        return etcdserver_pb2.Request.FromString(second_field)
     except DecodeError:
-        return None
-    return Proposal(V2, request.ID, request) if request.Method else None
+        return etcdserver_pb2.Request.FromString(data)
 
 
-def _parse_with_odd_fields(data: bytes) -> Any:
-    try:
-        return parse_logged(raft_internal_pb2.InternalRaftRequest, data)
-    except DecodeError as error:
-        raise InvariantError(f"an entry of {len(data)} bytes is no request: {error}") from error
+def _read_header(header: bytes, proposal: Proposal) -> None:
+    request_id = revision = 0
+    username = b""
+    field = FieldReader(header, 0, len(header))
+    while field.read():
+        if field.tag == _ID_FIELD:
+            request_id = field.number
+        elif field.tag == _USERNAME_FIELD:
+            username = field.content()
+        elif field.tag == _AUTH_REVISION_FIELD:
+            revision = field.number
+    if request_id:
+        proposal.request_id = request_id
+    if revision:
+        proposal.auth_info = AuthInfo(username, revision)

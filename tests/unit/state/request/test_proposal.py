@@ -31,7 +31,7 @@ def test_every_kind_of_request_is_tried_here() -> None:
     of_keys_and_leases = {
         value
         for name, value in vars(kinds).items()
-        if name.isupper() and type(value) is int and kinds.RANGE <= value < 100
+        if name.isupper() and name[0] != "_" and type(value) is int and kinds.RANGE <= value < 100
     }
     assert REQUESTS.keys() == of_keys_and_leases
 
