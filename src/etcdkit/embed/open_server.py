@@ -37,7 +37,7 @@ from etcdkit.server.bootstrap.recover import (
 )
 from etcdkit.server.bootstrap.voters import settle_voters
 from etcdkit.server.consensus.disk_thread import DiskThread
-from etcdkit.server.core_wait import read_waited_seconds
+from etcdkit.server.core_wait import ThreadWait
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.plan import Action, Plan
 from etcdkit.server.datadir.store_id import read_id_file
@@ -81,7 +81,7 @@ def open_server(
         loop=loop,
         wall_ns=time.time_ns,
         stopwatch=time.perf_counter,
-        waited_for_core=read_waited_seconds,
+        thread_wait=ThreadWait(),
         random=random.Random(),
         disk=disk,
         snapshot_disk=snapshot_disk,

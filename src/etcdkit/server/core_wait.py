@@ -13,17 +13,29 @@ from typing import Final
 SAMPLES_MAX: Final = 3
 
 
-def read_waited_seconds() -> float | None:
-    """Return how long the calling thread has waited for a core in all; None if the system does not tell."""
-    try:
-        # Without a file object, which would cost more than the system calls.
-        descriptor = os.open("/proc/thread-self/schedstat", os.O_RDONLY)
+class ThreadWait:
+    """The system's count for the thread that reads it first. Its file stays open: to open it costs most of a sample."""
+
+    def __init__(self, path: str = "/proc/thread-self/schedstat") -> None:
+        """Without a `path`, the wait is never known."""
+        self._path = path
+        self._descriptor: int | None = None
+
+    def read_seconds(self) -> float | None:
+        """Return how long the thread has waited for a core in all; None if the system does not tell."""
+        if not self._path:
+            return None
         try:
-            return int(os.read(descriptor, 128).split()[1]) / 1e9
-        finally:
-            os.close(descriptor)
-    except OSError, IndexError, ValueError:
-        return None
+            if self._descriptor is None:
+                self._descriptor = os.open(self._path, os.O_RDONLY)
+            return int(os.pread(self._descriptor, 128, 0).split()[1]) / 1e9
+        except OSError, IndexError, ValueError:
+            return None
+
+    def close(self) -> None:
+        if self._descriptor is not None:
+            os.close(self._descriptor)
+        self._path, self._descriptor = "", None
 
 
 class CoreWait:

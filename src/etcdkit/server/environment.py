@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from etcdkit.base.log.start_progress import StartProgress
 from etcdkit.server.consensus.disk_thread import DiskJobs
+from etcdkit.server.core_wait import ThreadWait
 from etcdkit.server.membership.leader_view import PeerFetch
 from etcdkit.server.space.record import RecordKeeper
 from etcdkit.state.mvcc.answer import SLICE_KVS
@@ -35,7 +36,7 @@ class Environment:
     connect: Callable[[Receiver], PeerNetwork]  # makes the connections to the other members
     fetch: PeerFetch  # sends an HTTP request to another member's peer port
     log: logging.Logger
-    waited_for_core: Callable[[], float | None] = lambda: None  # seconds of this thread in all, if known
+    thread_wait: ThreadWait = field(default_factory=lambda: ThreadWait(""))  # how long the loop waits for a core
     start_progress: StartProgress = field(default_factory=StartProgress)
     space_record: RecordKeeper = field(default_factory=RecordKeeper)
     measure_volumes: Callable[[], Volumes] = Volumes  # may raise OSError

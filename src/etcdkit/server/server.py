@@ -122,7 +122,7 @@ class Server:
         self.request_ids = RequestIdGenerator(self.member_id, environment.wall_ns() // 10**6)
         self.allowance = get_allowance(environment.loop, environment.stopwatch)
         self.metrics = MetricsSource()
-        self._core_wait = CoreWait(environment.loop.time, environment.waited_for_core)
+        self._core_wait = CoreWait(environment.loop.time, environment.thread_wait.read_seconds)
         self.pauses = Pauses(self.metrics.pause_duration_seconds, self.log, environment.loop.time, self._core_wait)
         self.budget = Budget(settings.memory_plan, environment.loop.call_soon)
         self.passwords = PasswordHasher(settings.bcrypt_cost, self.log, self.budget.reserve)
@@ -486,6 +486,7 @@ class Server:
     def close(self) -> None:
         """Sync everything to disk and close the files."""
         self.passwords.close()
+        self.environment.thread_wait.close()
         self.environment.disk.close()
         self.environment.snapshot_disk.close()
         self.snapshots.close()
@@ -573,8 +574,7 @@ class Server:
 
     def _tick(self) -> None:
         self._core_wait.sample()
-        with isolated("the check of heartbeats"):
-            self.heartbeat_delay.tick(self.environment.loop.time())
+        self.heartbeat_delay.tick(self.environment.loop.time())
         # The export writes a copy of the store to our disk. The follower writes two, and may use the same disk.
         self.raft_loop.expect_disk_stalls(self.snapshots.is_copying() or self.snapshots.is_busy)
         self.raft_loop.tick()

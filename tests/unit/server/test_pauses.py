@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from etcdkit.server.core_wait import CoreWait, read_waited_seconds
+from etcdkit.server.core_wait import CoreWait, ThreadWait
 from etcdkit.server.metrics.source import Histograms
 from etcdkit.server.pauses import LOGGED_SECONDS, PAUSE_SECONDS, Pauses
 from tests.support.patience import PATIENCE_SECONDS
@@ -61,8 +61,10 @@ def test_work_is_not_blamed_for_the_wait_for_a_core():
     ]
 
 
-def test_the_system_tells_how_long_a_thread_waited_for_a_core():
-    before = read_waited_seconds()
+def test_the_system_tells_how_long_a_thread_waited_for_a_core(request):
+    wait = ThreadWait()
+    request.addfinalizer(wait.close)
+    before = wait.read_seconds()
     if before is None:
         pytest.skip("this kernel has no scheduler statistics")
     cores = os.sched_getaffinity(0)
@@ -71,7 +73,7 @@ def test_the_system_tells_how_long_a_thread_waited_for_a_core():
         [sys.executable, "-c", f"import time\nwhile time.process_time() < {PATIENCE_SECONDS}: pass"]
     )
     try:
-        while read_waited_seconds() < before + 0.05:
+        while wait.read_seconds() < before + 0.05:
             assert rival.poll() is None
     finally:
         os.sched_setaffinity(0, cores)

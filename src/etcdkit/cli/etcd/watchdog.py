@@ -14,7 +14,7 @@ import os
 import signal
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from types import FrameType
 from typing import Final, NamedTuple
 
@@ -116,5 +116,7 @@ def watch_loop(pauses: Pauses) -> Iterator[None]:
 
 def _set_alarm(seconds: float) -> None:
     """If the system refuses the timer, pauses are reported without the code that ran."""
-    with suppress(OSError):
+    try:  # noqa: SIM105 - `suppress` would add three calls to each tick
         signal.setitimer(signal.ITIMER_REAL, seconds)
+    except OSError:
+        pass

@@ -9,6 +9,7 @@ from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import Duration, log_warn
+from etcdkit.base.loop.isolation import isolated
 from etcdkit.server.consensus.raft_status import RaftStatus
 from etcdkit.state.members import ClusterMembership
 
@@ -45,7 +46,8 @@ class HeartbeatDelay:
         for member in self._membership.get_members():
             if member.id != self._member_id:
                 self.total += 1
-                self._warn(member.id, exceeded)
+                with isolated("the check of heartbeats"):
+                    self._warn(member.id, exceeded)
 
     def _warn(self, follower: int, exceeded: float) -> None:
         log_warn(

@@ -1,6 +1,7 @@
 """Upkeep of a member's data: compaction, defragmentation, snapshots for clients, checks for corruption."""
 
 from collections.abc import Awaitable, Callable, Sequence
+from typing import Final
 
 from etcdkit.base.loop.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
@@ -31,6 +32,9 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.schema import buckets
 
+# Without new entries the store does not grow, and the shortest wait of the guard is this long.
+IDLE_LOOK_SECONDS: Final = 1.0
+
 
 class Upkeep:
     """`compactions` removes compacted revisions, `maintenance` serves operators, `checks` finds corruption."""
@@ -57,6 +61,8 @@ class Upkeep:
         """`compactor` decides when to compact automatically; None: never."""
         loop, log = environment.loop, environment.log
         self._store = state.store
+        self._raft = raft
+        self._looked_index, self._idle_look_at = 0, 0.0
         self._backend = backend
         self._settings = settings
         self._service = service
@@ -188,9 +194,11 @@ class Upkeep:
 
     def tick(self, now: float) -> None:
         """Compact, make room, scrub and compare automatically, if it is time. Call it a few times a second."""
-        self.space.tick(now)
-        self.scrub.tick(now)
-        self.comparison.tick(now)
+        if self._raft.applied_index != self._looked_index or now >= self._idle_look_at:
+            self._looked_index, self._idle_look_at = self._raft.applied_index, now + IDLE_LOOK_SECONDS
+            self.space.tick(now)
+            self.scrub.tick(now)
+            self.comparison.tick(now)
         if self._auto_compaction is not None:
             self._auto_compaction.tick(now, self._store.current_revision)
 

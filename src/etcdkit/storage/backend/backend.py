@@ -147,7 +147,8 @@ class Backend(Layers):
                 self._next_reader_check = now + READER_CHECK_SECONDS
                 self.version.env.reader_check()
                 self._cleanup.sweep()
-            if now >= self._next_access_check:
+            if now >= self._next_access_check and (self._has_looked_up or self.is_dirty):
+                self._has_looked_up = False
                 self._next_access_check = now + ACCESS_CHECK_SECONDS
                 self._prefetcher.count_disk_reads()
         except (lmdb.Error, StorageError) as error:

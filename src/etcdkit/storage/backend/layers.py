@@ -59,10 +59,12 @@ class Layers:
         self._live: Any = empty_tables()  # Tables, or PoisonedTables.
         self._frozen: Any = _EMPTY
         self._appended = AppendedRecords()
+        self.changed_buckets = 0  # In the live buffer, by `put` or `delete`: a bit for each.
         self._has_deletes = False  # In the live buffer.
         self._frozen_bytes = 0
         self._boundary_ops = 0  # Invariant: equals live_ops exactly when no entry is half applied.
         self._cache = ValueCache()
+        self._has_looked_up = False  # In LMDB, since the backend last counted its disk reads.
         self._index = self._term = self._frozen_index = self._committed_index = 0
         self._checksum_bytes = 0  # The most that this store version has had: freed pages stay in its file.
         self._renew_reader()
@@ -77,6 +79,7 @@ class Layers:
     def put(self, bucket: Bucket, key: bytes, value: bytes) -> None:
         """Set a key, in the live buffer."""
         self._live[bucket][key] = value
+        self.changed_buckets |= 1 << bucket
         self.live_ops += 1
         self.live_bytes += len(value) + ITEM_BYTES
 
@@ -97,6 +100,7 @@ class Layers:
     def delete(self, bucket: Bucket, key: bytes) -> None:
         """Remove a key, if it exists."""
         self._live[bucket][key] = None
+        self.changed_buckets |= 1 << bucket
         self._has_deletes = True
         self.live_ops += 1
         self.live_bytes += ITEM_BYTES
@@ -121,6 +125,7 @@ class Layers:
         if value is _MISSING:
             value = self._frozen[bucket].get(key, _MISSING)
             if value is _MISSING:
+                self._has_looked_up = True
                 try:
                     return self._read_shared(key) if bucket == buckets.KEY else self._reader.get(bucket, key)
                 except (lmdb.Error, StorageError) as error:
@@ -165,6 +170,7 @@ class Layers:
     def _fetch_records(self, records: Sequence[bytes]) -> list[bytes | None]:
         live: Table = self._live[buckets.KEY]
         frozen: Table = self._frozen[buckets.KEY]
+        self._has_looked_up = True
         values: list[bytes | None] = []
         size = 0
         prefetcher = self._prefetcher
@@ -346,7 +352,7 @@ class Layers:
 
     def _clear_live(self) -> None:
         self._live = empty_tables()
-        self.live_ops = self._boundary_ops = self.live_bytes = 0
+        self.live_ops = self._boundary_ops = self.live_bytes = self.changed_buckets = 0
         self._has_deletes = False
 
     def _read_indexes(self) -> None:
