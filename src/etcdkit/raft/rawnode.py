@@ -126,15 +126,13 @@ class RawNode:
 
     def step(self, message: Message) -> None:
         """Handle a message from a peer or from a storage thread."""
-        kind = message.type
-        if message.from_ not in LOCAL_THREADS:
-            if kind in LOCAL_MESSAGES:
+        kind, sender = message.type, message.from_
+        # Ids are long integers, which are slow to compare, so the type comes first.
+        if kind in LOCAL_MESSAGES:
+            if sender not in LOCAL_THREADS:
                 raise StepLocalMessage
-            if (
-                kind in RESPONSE_MESSAGES
-                and message.from_ not in self._raft.tracker.progress
-                and message.from_ != self._raft.id
-            ):
+        elif kind in RESPONSE_MESSAGES and sender not in self._raft.tracker.progress:
+            if sender != self._raft.id and sender not in LOCAL_THREADS:
                 raise StepPeerNotFound
         step(self._raft, message)
 

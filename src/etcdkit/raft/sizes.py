@@ -47,7 +47,7 @@ def size_bound(entries: list[Entry]) -> int:
 
 def limit_size(entries: list[Entry], max_size: int) -> list[Entry]:
     """Return the longest prefix of `entries` within `max_size` bytes, at least one entry if there is one."""
-    if max_size >= NO_LIMIT or len(entries) <= 1 or size_bound(entries) <= max_size:
+    if len(entries) <= 1 or max_size >= NO_LIMIT or size_bound(entries) <= max_size:
         return entries
     size = entry_size(entries[0])
     for position in range(1, len(entries)):
@@ -59,7 +59,7 @@ def limit_size(entries: list[Entry], max_size: int) -> list[Entry]:
 
 def take_within(entries: list[Entry], start: int, stop: int, max_size: int) -> list[Entry]:
     """Return the entries of entries[start:stop] that fit into `max_size` bytes, at least one."""
-    if max_size >= NO_LIMIT or stop - start <= _PIECE_ENTRIES:
+    if stop - start <= _PIECE_ENTRIES or max_size >= NO_LIMIT:
         return limit_size(entries[start:stop], max_size)
     taken: list[Entry] = []
     size = 0

@@ -22,6 +22,7 @@ import logging
 import time
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError
@@ -109,6 +110,9 @@ class RaftLoop:
     ) -> None:
         """Without `apply_times`, apply times are not measured."""
         self._loop = loop
+        # Compiled code would look these up by name in each turn.
+        self._call_soon, self._time = loop.call_soon, loop.time
+        self._guarded_turn = partial(self.guard, self._turn)
         self._stopwatch = stopwatch
         self._allowance = allowance or get_allowance(loop, stopwatch)
         self._raft = raft
@@ -177,8 +181,11 @@ class RaftLoop:
 
     def receive(self, message: Message) -> None:
         """Handle a message of a peer. Ignore it if it claims to come from raft's local storage threads."""
-        if message.from_ not in LOCAL_THREADS:
-            self.guard(lambda: self._step(message))
+        if self._takes_steps and message.from_ not in LOCAL_THREADS:
+            try:
+                self._step(message)
+            except (Exception, KeyboardInterrupt, SystemExit) as error:
+                self._fail_step(error)
 
     @property
     def pending_snapshot_index(self) -> int:
@@ -265,7 +272,7 @@ class RaftLoop:
         """Run `_turn` in the next turn, unless that is scheduled already. Do nothing unless the loop runs."""
         if not self._is_scheduled and self.state == RUNNING:
             self._is_scheduled = True
-            self._loop.call_soon(self.guard, self._turn)
+            self._call_soon(self._guarded_turn)
 
     @property
     def is_quiet(self) -> bool:
@@ -291,16 +298,21 @@ class RaftLoop:
 
     def guard(self, step: Callable[[], None]) -> None:
         """Run `step`; any exception stops the member."""
-        if self.state != RUNNING and self.state != NEW:
-            return
-        try:
-            step()
-        except Exception as error:  # a broken disk or a bug: the member stops, see the module's docstring
-            self.fail(error)
-        except (KeyboardInterrupt, SystemExit) as error:
-            # The process was interrupted in the middle of a turn: an entry may be applied only in part.
-            self.fail(error)
-            raise
+        if self._takes_steps:
+            try:
+                step()
+            except (Exception, KeyboardInterrupt, SystemExit) as error:
+                self._fail_step(error)
+
+    @property
+    def _takes_steps(self) -> bool:
+        return self.state == RUNNING or self.state == NEW
+
+    def _fail_step(self, error: BaseException) -> None:
+        """A broken disk or a bug stops the member. So does an interrupt: an entry may be applied only in part."""
+        self.fail(error)
+        if not isinstance(error, Exception):
+            raise error
 
     def _turn(self) -> None:
         self._is_scheduled = False
@@ -410,7 +422,7 @@ class RaftLoop:
 
     def _poll_backend(self) -> None:
         """Advance the backend's commit for a short time in each turn, so that it keeps up with new changes."""
-        backend, now = self._backend, self._loop.time()
+        backend, now = self._backend, self._time()
         backend.poll(now)
         if not backend.has_work():
             return
@@ -502,7 +514,7 @@ class RaftLoop:
     def _apply(self, apply: Apply) -> None:
         """Apply entries in order. One that needs more turns goes back to the queue, with all entries after it."""
         results: list[tuple[int, Result | None]] = []
-        apply_entry, append = self._applier.apply_entry, results.append
+        apply_entry = self._applier.apply_entry
         times = self._apply_times
         began = ended = first = self._stopwatch()
         give_back_at = first + APPLY_SHARE_SECONDS - self._apply_seconds
@@ -518,7 +530,7 @@ class RaftLoop:
                     self._unfinished_began = began
                     apply = self._put_back(apply, entry, UNFINISHED)
                     break
-                append(outcome)
+                results.append(outcome)
                 ended = self._stopwatch()
                 if times is not None:
                     _record(times, entry, outcome[1], ended - began)

@@ -14,7 +14,7 @@ from typing import Final
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_warn
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Message
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, Message
 from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT, MSG_PROP, MSG_SNAP
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.membership.failover import Failover
@@ -96,7 +96,7 @@ class Peers:
         elif message.type == MSG_SNAP:
             # Raft may get a snapshot only through `receive_snapshot`, with its database file.
             log_warn(self._log, "dropped a snapshot message that came without a database")
-        elif message.type == MSG_PROP:
+        elif message.type == MSG_PROP and any(entry.type != ENTRY_NORMAL for entry in message.entries):
             self._failover.receive_proposal(message)
         elif self.ignores_entries is None or not (message.type == MSG_APP and self.ignores_entries()):
             self._raft_loop.receive(message)

@@ -74,6 +74,7 @@ class LogCompactor:
         self._transfer_bytes = reserve.plan.transfer_log_bytes
         self._store_bytes = store_bytes
         self._spill = spill
+        self._has_spilled = False  # ever; most members never do
         self._log = log
         self._follower_indexes = follower_indexes
         self._is_log_needed = is_log_needed
@@ -94,7 +95,8 @@ class LogCompactor:
             self._report_memory()
         elif self._reserve.follower_bytes:  # a snapshot can shorten the log, too
             self._report_memory()
-        self._spill.release()
+        if self._has_spilled:
+            self._spill.release()
         if self._dropped:
             # More if there are many: under load, a turn brings a thousand new entries.
             del self._dropped[-max(FREED_ENTRIES_MIN, len(self._dropped) // 32) :]
@@ -168,6 +170,7 @@ class LogCompactor:
         last = self._find_mark(self._index_within(self._catchup_bytes))
         if self._spill.is_busy or marks[last].total_bytes - marks[first].total_bytes < STEP_BYTES:
             return
+        self._has_spilled = True
         self._spill.begin(marks[last].last_index, self._store_bytes(), self._on_spilled)
         del marks[first + 1 : last]
 

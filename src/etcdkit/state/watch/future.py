@@ -14,7 +14,7 @@ class FutureWatchers:
         self._by_revision: SortedDict = SortedDict()  # start revision -> {watcher: None}
 
     def __bool__(self) -> bool:
-        return bool(self._by_revision)
+        return len(self._by_revision) > 0
 
     def add(self, watcher: Watcher, revision: int) -> None:
         watcher.cursor = revision

@@ -77,8 +77,8 @@ class HistoryReader:
 
     @property
     def is_step_overdue(self) -> bool:
-        is_cold = self.disk_reads != self._disk_reads_before_step
-        return is_cold and self._stopwatch() - self._step_began >= COLD_STEP_SECONDS_MAX
+        is_long = self._stopwatch() - self._step_began >= COLD_STEP_SECONDS_MAX
+        return is_long and self.disk_reads != self._disk_reads_before_step
 
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         if self._first <= revision < self._end and revision >= self._source.oldest_watchable:

@@ -22,7 +22,7 @@ from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.worker import Worker
 from etcdkit.storage.commit_rules import LEASE_CHANGE_BYTES, URGENT_BUCKETS, URGENT_SECONDS
-from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema.buckets import LEASE
 
 # If a commit is in flight and the live buffer has this size, apply must pause: this limits the memory.
 CONGESTED_BYTES: Final = WRITE_BUFFER_BYTES_MAX
@@ -30,6 +30,8 @@ CONGESTED_BYTES: Final = WRITE_BUFFER_BYTES_MAX
 FREEZE_SHARE: Final = 0.25
 # At ten commits a second, enough for several minutes between two scrapes of the metrics.
 COMMIT_DURATIONS_MAX: Final = 4096
+
+_URGENT_BITS: Final[int] = sum([1 << bucket for bucket in URGENT_BUCKETS])
 
 
 class Committer:
@@ -121,8 +123,9 @@ class Committer:
 
     def _is_urgent(self) -> bool:
         layers = self._layers
-        cost_bytes = layers.live_bytes + LEASE_CHANGE_BYTES * layers.count_changes(buckets.LEASE)
-        return cost_bytes >= self._urgent_bytes or any(layers.count_changes(bucket) for bucket in URGENT_BUCKETS)
+        if layers.changed_buckets & _URGENT_BITS:
+            return True
+        return layers.live_bytes + LEASE_CHANGE_BYTES * layers.count_changes(LEASE) >= self._urgent_bytes
 
     def _begin_commit(self) -> None:
         self.is_map_waiting = not self._layers.grow_map()

@@ -38,6 +38,7 @@ from etcdkit.storage.wal.record import (
 _FRAME_HEAD: Final = struct.Struct("<Q3sIBc").pack
 _ENTRY_HEAD: Final = b"\x08\x02\x10"
 _SHORT: Final = SHORT_VARINTS
+_extend_crc: Final = google_crc32c.extend
 
 
 class Cut:
@@ -167,8 +168,6 @@ class Encoder:
 
     def _encode_entries(self, entries: list[Entry], parts: list[bytes], *, is_end: bool) -> None:
         """Append the framed records of `entries` to `parts`; `is_end`: they are the last records of their write."""
-        add = parts.append
-        extend = google_crc32c.extend
         crc = self.crc
         term = kind = -1
         prefix = b""
@@ -190,15 +189,16 @@ class Encoder:
                 body = b'%b%b"%b%b' % (prefix, encode_varint(index), encode_varint(size), data)
             else:
                 body = _encode_rare_entry(entry)
-            crc = extend(crc, body)
+            crc = _extend_crc(crc, body)
             size = len(body)
             if crc >= 1 << 28 and size < 16384:
                 size_bytes = _SHORT[size]
                 length = 9 + len(size_bytes) + size
-                add(_FRAME_HEAD(length | flags[length & 7], _ENTRY_HEAD, _spread_varint(crc), crc >> 28, b"\x1a"))
-                add(size_bytes)
-                add(body)
-                add(PADDING[length & 7])
+                head = _FRAME_HEAD(length | flags[length & 7], _ENTRY_HEAD, _spread_varint(crc), crc >> 28, b"\x1a")
+                parts.append(head)
+                parts.append(size_bytes)
+                parts.append(body)
+                parts.append(PADDING[length & 7])
             else:
                 parts += frame_parts(ENTRY, crc, body, marks)
         self.crc = crc
@@ -213,7 +213,7 @@ class Encoder:
 
     def _encode_record(self, record_type: int, data: bytes, is_synced_end: bool = False) -> bytes:
         """Return a framed record; `is_synced_end`: it is the last one of a write that is synced."""
-        self.crc = google_crc32c.extend(self.crc, data)
+        self.crc = _extend_crc(self.crc, data)
         return encode_frame(record_type, self.crc, data, self._last_marks() if is_synced_end else self.marks)
 
     def _last_marks(self) -> int:
@@ -249,7 +249,7 @@ def _spread_varint(value: int) -> int:
 
 def _encode_entry_prefix(entry: Entry) -> bytes:
     """Return an entry's bytes up to its index."""
-    return b"\x08" + encode_varint(entry.type) + b"\x10" + encode_varint(entry.term) + b"\x18"
+    return b"\x08%b\x10%b\x18" % (encode_varint(entry.type), encode_varint(entry.term))
 
 
 def _encode_rare_entry(entry: Entry) -> bytes:

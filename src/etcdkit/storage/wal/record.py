@@ -99,7 +99,7 @@ def encode_frame(record_type: int, crc: int, data: bytes | None, marks: int = 0)
 
 def frame_parts(record_type: int, crc: int, data: bytes | None, marks: int) -> list[bytes]:
     """Return the frame in parts, so that large data is not copied."""
-    head = b"\x08%c\x10%b" % (record_type, encode_varint(crc))
+    head = b"\x08%b\x10%b" % (encode_varint(record_type), encode_varint(crc))
     if data is None:
         data = b""
     else:

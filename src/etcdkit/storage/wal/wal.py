@@ -47,6 +47,8 @@ SMALL_WRITE_BYTES: Final = 4096
 # Durations kept for metrics; if nothing takes them, older ones are dropped.
 FSYNC_DURATIONS_MAX: Final = 4096
 
+_ZEROS: Final = bytes(ZEROS_AHEAD_BYTES)
+
 
 class OpenSegment:
     """An open segment; its descriptor holds the lock."""
@@ -302,7 +304,7 @@ class Wal:
         segment = self._segments[-1]
         if segment.zeros_end < end <= self._segment_bytes - ZEROS_AHEAD_BYTES:
             segment.zeros_end = end + ZEROS_AHEAD_BYTES
-            os.pwrite(segment.fd, bytes(ZEROS_AHEAD_BYTES), end)  # a nearly full disk takes fewer, which is harmless
+            os.pwrite(segment.fd, _ZEROS, end)  # a nearly full disk takes fewer, which is harmless
 
     def _sync_batch(self, batch: WalBatch) -> None:
         fd = self._segments[-1].fd
