@@ -15,16 +15,17 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from etcdkit.pb.field_reader import FIELDS_MAX
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_APP
 from etcdkit.transport.peer.frames import (
     FRAME_BYTES_MAX,
-    U64,
     FrameError,
     FrameReader,
-    check_entries,
     decode_message,
+    encode_u64,
     is_link_heartbeat,
+    read_u64,
 )
 
 _LINK_HEARTBEAT: Final = 0
@@ -51,16 +52,16 @@ class MsgAppEncoder:
         self._term = message.term
         self._index = entries[-1].index if entries else message.index
         encoded = message.encode()
-        return b"\x02" + U64.pack(len(encoded)) + encoded
+        return b"\x02" + encode_u64(len(encoded)) + encoded
 
     def _encode_entries(self, entries: list[Entry], commit: int) -> bytes:
-        parts = [b"\x01" + U64.pack(len(entries))]
+        parts = [b"\x01" + encode_u64(len(entries))]
         for entry in entries:
             head = entry.encode_head()
-            parts.append(U64.pack(len(head) + len(entry.data)))
+            parts.append(encode_u64(len(head) + len(entry.data)))
             parts.append(head)
             parts.append(entry.data)
-        parts.append(U64.pack(commit))
+        parts.append(encode_u64(commit))
         return b"".join(parts)
 
 
@@ -97,7 +98,9 @@ class MsgAppFrames(FrameReader):
             return position
         if not self._term:
             raise FrameError("entries that follow nothing")
-        self._missing = check_entries(U64.unpack_from(data, position + 1)[0])
+        self._missing = read_u64(data, position + 1)
+        if self._missing > FIELDS_MAX:
+            raise FrameError(f"{self._missing} entries in a message, {FIELDS_MAX} are allowed")
         self._entries = []
         self._entries_bytes = 0
         return position + 9
@@ -108,7 +111,7 @@ class MsgAppFrames(FrameReader):
             return position
         self._entries_bytes = self._check_size(self._entries_bytes + end - position)
         try:
-            entries.append(Entry.decode(data[position + 8 : end]))
+            entries.append(Entry.decode_part(data, position + 8, end))
         except DecodeError as error:
             raise FrameError(f"no raft entry: {error}") from error
         self._missing -= 1
@@ -117,7 +120,7 @@ class MsgAppFrames(FrameReader):
     def _take_commit(self, data: bytes, position: int, entries: list[Entry], messages: list[Message]) -> int:
         if not self._has(data, position, position + 8):
             return position
-        commit = U64.unpack_from(data, position)[0]
+        commit = read_u64(data, position)
         messages.append(
             Message(MSG_APP, self._local, self._remote, self._term, self._term, self._index, entries, commit)
         )

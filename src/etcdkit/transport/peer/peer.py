@@ -38,6 +38,7 @@ class Peer:
     def __init__(self, member_id: int, urls: Sequence[str], *, world: World, message_filter: MessageFilter) -> None:
         self.member_id = member_id
         self._world = world
+        self._counters = world.counters
         self._picker = UrlPicker(urls)
         log_info(world.log, "starting remote peer", remote_peer_id=format_id(member_id))
         self.status = PeerStatus(member_id, loop=world.loop, logger=world.log, counters=world.counters)
@@ -52,6 +53,7 @@ class Peer:
             kind: StreamWriter(kind, member_id, world=world, status=self.status, down_check=self._down_check)
             for kind in STREAM_KINDS
         }
+        self._append_writer, self._message_writer = self._writers[MSGAPP_STREAM], self._writers[MESSAGE_STREAM]
         self._readers = [
             StreamReader(
                 kind,
@@ -67,16 +69,18 @@ class Peer:
         log_info(world.log, "started remote peer", remote_peer_id=format_id(member_id))
 
     def send(self, messages: list[Message]) -> None:
-        appends = [message for message in messages if message.type == MSG_APP]
-        proposals = [message for message in messages if message.type == MSG_PROP]
-        others = [message for message in messages if message.type not in (MSG_APP, MSG_PROP)]
+        appends: list[Message] = []
+        proposals: list[Message] = []
+        others: list[Message] = []
+        for message in leave_out_covered(messages):
+            (appends if message.type == MSG_APP else proposals if message.type == MSG_PROP else others).append(message)
         if appends:
-            self._world.counters.sent_appends[self.member_id] += len(appends)
-            self._send_on(MSGAPP_STREAM, appends)
+            self._counters.sent_appends[self.member_id] += len(appends)
+            self._send_on(self._append_writer, appends)
         if others:
-            self._send_on(MESSAGE_STREAM, others)
+            self._send_on(self._message_writer, others)
         if proposals:
-            self._send_on(MSGAPP_STREAM, proposals)
+            self._send_on(self._append_writer, proposals)
 
     def send_snapshot(self, message: Message, database: SnapshotDatabase, on_done: OnDone | None) -> None:
         self._snapshots.send(message, database, on_done)
@@ -104,14 +108,11 @@ class Peer:
         self.status.close()
         log_info(self._world.log, "stopped remote peer", remote_peer_id=format_id(self.member_id))
 
-    def _send_on(self, kind: StreamKind, messages: list[Message]) -> None:
-        writer = self._writers[kind]
-        if writer.is_attached:
-            count, name = writer.send(messages), kind.name
-        else:
-            count, name = _post_all(self._pipeline, messages), "pipeline"
+    def _send_on(self, writer: StreamWriter, messages: list[Message]) -> None:
+        is_attached = writer.is_attached
+        count = writer.send(messages) if is_attached else _post_all(self._pipeline, messages)
         if count < len(messages):
-            self._lost(messages[count:], name)
+            self._lost(messages[count:], writer.kind.name if is_attached else "pipeline")
 
     def _lost(self, messages: list[Message], name: str) -> None:
         """A send buffer is full: drop the messages, and log it once."""
@@ -142,6 +143,7 @@ class Remote:
         self._snapshots = SnapshotPost(member_id, world=world, picker=picker, status=None)
 
     def send(self, messages: list[Message]) -> None:
+        messages = leave_out_covered(messages)
         count = _post_all(self._pipeline, messages)
         if count < len(messages):
             self._world.counters.sent_failures[self.member_id] += len(messages) - count
@@ -161,7 +163,7 @@ def group_by_member(messages: Sequence[Message]) -> dict[int, list[Message]]:
     by_member: dict[int, list[Message]] = {}
     for message in messages:
         by_member.setdefault(message.to, []).append(message)
-    return {member_id: leave_out_covered(its_messages) for member_id, its_messages in by_member.items()}
+    return by_member
 
 
 def leave_out_covered(messages: list[Message]) -> list[Message]:

@@ -18,7 +18,7 @@ from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_SNAP
 from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.transport.peer.connection import PeerConnection, RequestHead
-from etcdkit.transport.peer.frames import FRAME_BYTES_MAX, U64, FrameError, decode_message
+from etcdkit.transport.peer.frames import FRAME_BYTES_MAX, U64_BYTES, FrameError, decode_message, read_u64
 from etcdkit.transport.peer.message_filter import MessageRefusal, is_well_formed
 from etcdkit.transport.peer.receiver import SnapshotRefused
 from etcdkit.transport.peer.reception import Reception
@@ -148,13 +148,13 @@ class SnapshotUpload:
     # ---- the message
 
     def _read_envelope(self) -> None:
-        if len(self._envelope) < U64.size:
+        if len(self._envelope) < U64_BYTES:
             return
-        size = U64.unpack_from(self._envelope)[0]
+        size = read_u64(bytes(self._envelope[:U64_BYTES]), 0)
         if size > ENVELOPE_BYTES_MAX:
             self._refuse(400, "failed to decode raft message (rafthttp: error limit exceeded)")
             return
-        end = U64.size + size
+        end = U64_BYTES + size
         if len(self._envelope) < end:
             return
         if self._checksum not in (None, str(google_crc32c.value(bytes(memoryview(self._envelope)[:end])))):
@@ -162,7 +162,7 @@ class SnapshotUpload:
             return
         rest = bytes(memoryview(self._envelope)[end:])
         try:
-            message = decode_message(bytes(memoryview(self._envelope)[U64.size : end]))
+            message = decode_message(bytes(memoryview(self._envelope)[U64_BYTES:end]))
         except FrameError as error:
             self._refuse(400, f"failed to decode raft message ({error})")
             return

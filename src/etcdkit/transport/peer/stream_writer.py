@@ -41,6 +41,8 @@ class StreamWriter:
         self.kind = kind
         self._member_id = member_id
         self._world = world
+        self._counters = world.counters
+        self._waiting_bytes_max = kind.waiting_bytes_max
         self._status = status
         self._down_check = down_check
         self._stream: OutgoingStream | None = None
@@ -79,7 +81,7 @@ class StreamWriter:
     def send(self, messages: list[Message]) -> int:
         """Write the messages; return how many were accepted, counted from the first. The stream must be attached."""
         assert self._stream is not None
-        room = self.kind.waiting_bytes_max - self._stream.transport.get_write_buffer_size()
+        room = self._waiting_bytes_max - self._stream.transport.get_write_buffer_size()
         frames: list[bytes] = []
         size = 0
         for message in messages:
@@ -131,12 +133,12 @@ class StreamWriter:
         assert self._stream is not None
         chunk = b"%x\r\n%b\r\n" % (size, b"".join(frames))
         self._written_bytes += len(chunk)
-        self._world.counters.sent_bytes[self._member_id] += size
+        self._counters.sent_bytes[self._member_id] += size
         self._stream.transport.write(chunk)
 
     def _drop(self, action: str, error: Exception) -> None:
         self._status.deactivate(action, self.kind.name, error)
-        self._world.counters.sent_failures[self._member_id] += 1
+        self._counters.sent_failures[self._member_id] += 1
         self._close_stream()
         self._log_warn("lost TCP streaming connection with remote peer")
         self._world.receiver.report_unreachable(self._member_id)

@@ -4,11 +4,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdkit.pb.field_reader import FIELDS_MAX
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT, MSG_HEARTBEAT_RESP
 from etcdkit.transport.peer.frames import (
-    COUNTED_FROM_BYTES,
-    ENTRIES_MAX,
     FRAME_BYTES_MAX,
     LINK_HEARTBEAT_FRAME,
     FrameError,
@@ -70,7 +69,7 @@ def test_garbage_is_refused(garbage: bytes) -> None:
 )
 def test_a_message_that_would_become_far_larger_is_refused(small: bytes) -> None:
     with pytest.raises(FrameError, match="entries in a message"):
-        decode_message(small * (ENTRIES_MAX + 1))
+        decode_message(small * (FIELDS_MAX + 1))
 
 
 @pytest.mark.parametrize("end", [b"\x0b", b"\x08", b"\x3a\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff", b"\x3a\x7f"])
@@ -84,5 +83,4 @@ def test_a_large_message_is_read() -> None:
     message = Message(MSG_APP, 1, 2, 1, 0, 0, entries, 3)
     encoded = message.encode() + b"\x79" + bytes(8) + b"\x7d" + bytes(4)
 
-    assert len(encoded) > COUNTED_FROM_BYTES
     assert decode_message(encoded).entries == entries

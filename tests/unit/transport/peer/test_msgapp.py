@@ -4,9 +4,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdkit.pb.field_reader import FIELDS_MAX
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_APP
-from etcdkit.transport.peer.frames import ENTRIES_MAX, FRAME_BYTES_MAX, FrameError
+from etcdkit.transport.peer.frames import FRAME_BYTES_MAX, FrameError
 from etcdkit.transport.peer.msgapp import MSGAPP_LINK_HEARTBEAT_FRAME, MsgAppEncoder, MsgAppFrames
 
 LOCAL, REMOTE = 7, 9
@@ -117,7 +118,7 @@ START = MsgAppEncoder().encode(append(4, 1))
     [
         (b"\x03", "unknown kind"),
         (b"\x01" + u64(1), "follow nothing"),
-        (START + b"\x01" + u64(ENTRIES_MAX + 1), "entries in a message"),
+        (START + b"\x01" + u64(FIELDS_MAX + 1), "entries in a message"),
         (START + b"\x01" + u64(2) + u64(FRAME_BYTES_MAX + 1), "536870913 bytes"),
         (START + b"\x01" + u64(1) + u64(1) + b"\xff", "no raft entry"),
         (b"\x02" + u64(FRAME_BYTES_MAX + 1), "536870913 bytes"),
