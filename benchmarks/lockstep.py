@@ -111,8 +111,9 @@ class Lockstep:
     def __exit__(self, *_: object) -> None:
         self._has_ended.set()
         self._free_runner.join()
-        for each in (self._listener, *self._members.values()):
-            each.close()
+        self._listener.close()
+        for member in self._members.values():
+            member.close()
 
     def _run_freely(self) -> None:
         while not self._has_ended.wait(FREE_STEP_SECONDS):
