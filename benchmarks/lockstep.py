@@ -119,7 +119,7 @@ class Lockstep:
         while not self._has_ended.wait(FREE_STEP_SECONDS):
             with self.control:
                 self.advance(FREE_STEP_SECONDS)
-                with suppress(BlockingIOError):
+                with suppress(BlockingIOError, BenchError):
                     new = Sleeper(self._listener.accept()[0])
                     self._members[new.pid] = new
                 for member in self._members.values():
