@@ -68,6 +68,27 @@ def test_revisions_are_compacted_automatically_by_the_leader(tmp_path: Path) -> 
     run(scenario())
 
 
+def test_the_guard_looks_after_each_entry_and_otherwise_once_a_second(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with running_server(tmp_path) as (server, _):
+            looks: list[float] = []
+            server.upkeep.space.tick = looks.append
+            later = server.environment.loop.time() + 100
+
+            def tick(*seconds: float) -> list[float]:
+                looks.clear()
+                for each in seconds:
+                    server.upkeep.tick(later + each)
+                return [round(look - later, 1) for look in looks]
+
+            assert tick(0, 0.5, 0.9, 1.1, 1.2) == [0, 1.1]
+            server.raft.applied_index += 1
+            assert tick(1.3, 1.4) == [1.3]
+            server.raft.applied_index -= 1
+
+    run(scenario())
+
+
 # -- corruption
 
 
