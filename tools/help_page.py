@@ -62,4 +62,5 @@ def section(level: int, title: str, text: str) -> str:
 
 if __name__ == "__main__":
     sys.path.insert(0, str(SOURCES))
+    sys.set_lazy_imports("all")  # no help text uses the libraries that the commands import
     print(page_text(), end="")

@@ -101,7 +101,8 @@ def content_of(path: str) -> str:
     """Return the text of a page that is made from a file or folder of the repository."""
     place = REPOSITORY / path
     if path == HELP_TOOL:
-        return subprocess.run([sys.executable, place], stdout=subprocess.PIPE, text=True, check=True).stdout
+        # With -S, the tests lack the package's dependencies, as the build of the site does.
+        return subprocess.run([sys.executable, "-S", place], stdout=subprocess.PIPE, text=True, check=True).stdout
     if place.is_dir():
         pages = [(each.name, each.read_text().partition("\n")[0].lstrip("# ")) for each in sorted(place.glob("*.md"))]
         return f"# {place.name.capitalize()}\n\n" + "".join(f"- [{title}]({name})\n" for name, title in pages)
