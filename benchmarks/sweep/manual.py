@@ -34,9 +34,8 @@ def publish(results: Sequence[Result], about: Sequence[str], repository: Path) -
         "\n".join([report.heading(), *map(report.row_line, results)]),
     ]
     (repository / "benchmarks/SWEEP.md").write_text("\n\n".join(parts) + "\n")
-    for name, text in (("sweep", _means(results)), ("behind", _behind(results))):
-        marked = f"<!-- begin of {name} -->\n\n{text}\n\n<!-- end of {name} -->"
-        write_document(repository / "docs/start/benchmarks.md", marked)
+    marked = f"<!-- begin of sweep -->\n\n{_means(results)}\n\n<!-- end of sweep -->"
+    write_document(repository / "docs/start/benchmarks.md", marked)
 
 
 def _means(results: Sequence[Result]) -> str:
@@ -48,12 +47,3 @@ def _means(results: Sequence[Result]) -> str:
     groups |= {"**all of these**": work, "starts of processes": report.compared(results, starts=True)}
     lines = [f"| {name} | {len(group)} | {report.mean_ratio(group):.2f} |" for name, group in groups.items()]
     return "\n".join(["| interface | rows | ratio |", "|---|---:|---:|", *lines])
-
-
-def _behind(results: Sequence[Result]) -> str:
-    behind = report.rows_behind(results)
-    if not behind:
-        return "Apart from the starts, no row of the sweep takes more CPU time than its peer."
-    named = ", ".join(f"`{one.row.name}` ({report.mean_ratio([one]):.1f})" for one in behind)
-    text = f"The peer takes less CPU time in {len(behind)} of the sweep's rows, with these ratios: {named}."
-    return textwrap.fill(text, LINE_WIDTH, break_on_hyphens=False)

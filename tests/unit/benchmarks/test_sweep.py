@@ -129,7 +129,7 @@ def test_a_whole_sweep_writes_its_pages(tmp_path):
     manual.publish(results, ["machine: one"], tmp_path)
 
     assert "| health and metrics | 4 | 0.50 |" in page.read_text()
-    assert "in 1 of the sweep's rows, with these ratios: `v2-get` (1.5)." in page.read_text()
+    assert "Behind: 1." in (tmp_path / "benchmarks/SWEEP.md").read_text()
     assert (tmp_path / "benchmarks/SWEEP.md").read_text().count("\n| ") == len(ROWS) + 2
 
 
