@@ -4,12 +4,13 @@ site_description: etcd in Python, server, client and tools
 docs_dir: docs
 site_dir: build/site
 hooks: [tools/site_pages.py]
+extra_css: [site.css]
 
 theme:
   name: material
   # Nothing is fetched from elsewhere, neither by the build nor by a reader.
   font: false
-  features: [navigation.tabs, navigation.top, content.code.copy, search.highlight]
+  features: [navigation.tabs, navigation.top, toc.integrate, content.code.copy, search.highlight]
   palette:
     - media: "(prefers-color-scheme: light)"
       scheme: default

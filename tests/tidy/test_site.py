@@ -10,6 +10,9 @@ from tests.tidy.survey import tracked_files
 from tools.compiled import REPOSITORY
 from tools.site_pages import LINK, content_of, public_names, reference_text, resolve, uri_of
 
+# Measured in Chromium, in a window of 1,280 pixels, with docs/site.css.
+CODE_COLUMNS_MAX = 128
+
 
 def test_every_link_leads_to_a_file() -> None:
     pages = [path.relative_to(REPOSITORY) for path in tracked_files() if path.suffix == ".md"]
@@ -46,6 +49,11 @@ def test_every_block_is_run_by_a_test_or_has_a_reason() -> None:
         assert Path(page).stem in (REPOSITORY / "tests" / test).read_text(), f"{test} does not run {page}"
     for start in NOT_RUN:
         assert any(block.text.startswith(start) for block in blocks), start
+
+
+def test_no_block_is_cut_off_on_the_site() -> None:
+    lines = [(block.page, line) for block in read_blocks() for line in block.text.splitlines()]
+    assert lines and [(page, line) for page, line in lines if len(line) > CODE_COLUMNS_MAX] == []
 
 
 @pytest.mark.parametrize(
