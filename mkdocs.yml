@@ -77,11 +77,12 @@ nav:
   - Deploy:
       - deploy/production.md
       - deploy/security.md
+      - deploy/containers.md
       - deploy/helm.md
       - deploy/kubernetes.md
       - deploy/two-sites.md
       - deploy/proxies.md
-      - Units, alerts, container: repository/contrib/README.md
+      - Units, alerts, image: repository/contrib/README.md
   - Operate:
       - operate/cluster.md
       - operate/upgrading.md

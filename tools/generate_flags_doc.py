@@ -35,6 +35,35 @@ and [those that protect](../deploy/security.md#settings-that-stop-the-start) sto
 
 ## The configuration file
 
+This `etcd.yaml` describes a single member with TLS and a root password. It uses the files that
+[the production guide](../deploy/production.md#1-create-the-certificates-and-the-password) creates in the folder `m1`.
+Relative paths begin at the working directory.
+
+```yaml
+name: m1
+data-dir: m1.etcd
+listen-client-urls: https://10.0.0.1:2379
+advertise-client-urls: https://10.0.0.1:2379
+client-transport-security:
+  cert-file: member.crt
+  key-file: member.key
+initial-root-password-file: root-password
+
+# Each local user can reach this port. With peers, or on a shared host, add peer-transport-security.
+listen-peer-urls: http://127.0.0.1:2380
+initial-advertise-peer-urls: http://127.0.0.1:2380
+initial-cluster: m1=http://127.0.0.1:2380
+
+enable-v2: false
+auto-compaction-retention: 1h
+quota-backend-bytes: 1073741824
+log-outputs: [stderr]
+```
+
+```sh
+etcd --config-file etcd.yaml --check && etcd --config-file etcd.yaml
+```
+
 The file is YAML or JSON, with flag names as keys. `log-outputs` and `cipher-suites` are lists. A duration is a string
 such as `5s`, or an integer in nanoseconds. Upstream accepts only integers, and reads the following settings only from
 nested maps:

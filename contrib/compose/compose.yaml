@@ -1,4 +1,4 @@
-# Three members on one host, for development and trials. See contrib/README.md.
+# Three members on one host, for development and trials. See docs/deploy/containers.md.
 x-member: &member
   image: ${ETCDKIT_IMAGE:-localhost/etcdkit}
   user: "999:999"

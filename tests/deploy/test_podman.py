@@ -11,6 +11,7 @@ from tests.deploy.released import install_programs
 from tests.deploy.sandbox import sandbox
 from tests.support.harness import start_etcd
 from tests.support.machine import go_etcd
+from tests.support.manual.page_blocks import shell_blocks
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import REPOSITORY
 
@@ -27,6 +28,7 @@ runtime = "runc"
 network_backend = "netavark"
 """
 TIMEOUTS = ("--dial-timeout=60s", "--command-timeout=60s")
+PAGE = "docs/deploy/containers.md"
 
 
 @pytest.fixture(scope="module")
@@ -46,6 +48,20 @@ def stop(host, container):
     """Return the exit status."""
     host.run("podman", "stop", "--time=60", container)
     return int(host.run("podman", "wait", container))
+
+
+def type_block(host, block):
+    host.run("env", "-C", REPOSITORY, "bash", "-ec", block, timeout=PATIENCE_SECONDS)
+
+
+def test_the_member_of_the_manual_keeps_its_data(host):
+    start, remove = shell_blocks(PAGE, "One member")
+    for _ in range(2):
+        type_block(host, start)
+        found = json.loads(container_ctl(host, "etcd", "get", "greeting", "--write-out=json"))
+        type_block(host, remove)
+
+    assert found["kvs"][0]["version"] == 2
 
 
 def test_a_member_keeps_its_data_in_the_volume_with_each_form_of_command_line(host):
@@ -147,19 +163,19 @@ def test_the_tools_resolve_paths_in_upstreams_directory(host, tmp_path):
 
 
 def test_compose_starts_three_healthy_members_that_keep_their_data(host):
-    compose = ("podman-compose", "--project-name=trial", f"--file={REPOSITORY}/contrib/compose/compose.yaml")
-    members = [f"trial_etcd{number}_1" for number in (1, 2, 3)]
+    (up,) = shell_blocks(PAGE, "Three members with Compose")
+    members = [f"compose_etcd{number}_1" for number in (1, 2, 3)]
 
     def is_healthy(member):
         return host.succeeds("podman", "healthcheck", "run", member)  # only systemd would run it periodically
 
     def start():
-        host.run(*compose, "up", "--detach")
+        type_block(host, up)
         wait_until(lambda: all(map(is_healthy, members)), pause_seconds=2)
 
     start()
     container_ctl(host, members[0], "put", "key", "value")
-    host.run(*compose, "down")
+    type_block(host, "cd contrib/compose; podman-compose down")
     start()
 
     assert [container_ctl(host, member, "get", "key") for member in members] == ["key\nvalue"] * 3

@@ -31,6 +31,10 @@ ELSEWHERE: Final = {
     "sh docs/deploy/production.md": "e2e/manual/test_production.py",
     "sh docs/deploy/production.md: Upgrade": "deploy/test_systemd.py",
     "sh docs/deploy/production.md: From a package": "deploy/test_systemd.py",
+    "sh docs/reference/flags.md": "e2e/manual/test_practice_restore.py",
+    "sh docs/operate/recovery.md: Practising a restore": "e2e/manual/test_practice_restore.py",
+    "sh docs/deploy/containers.md: One member": "deploy/test_podman.py",
+    "sh docs/deploy/containers.md: Three members with Compose": "deploy/test_podman.py",
     "sh docs/deploy/two-sites.md": "e2e/manual/test_two_sites.py",
     "sh docs/operate/backup.md: Off-site backups": "deploy/test_offsite.py",
 }
@@ -42,6 +46,7 @@ NOT_RUN: Final = {
     "podman build ": "needs a container engine; `make deploy-test` builds and runs the image with buildah",
     "   podman run --rm -v /var/lib": "the same; `make kubernetes` with --move-from exports and renames",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
+    "$ make power ": "needs the checkout and root, and runs for minutes; it is a step of the gate",
     "$ make compare ": "needs the checkout, and runs for minutes; tests/compare runs a sample",
 }
 
