@@ -34,6 +34,7 @@ until production endpoint health >&2; do kill -0 $member || {{ cat log >&2; exit
 production put /app/saved value >&2
 production snapshot save backup.db >&2
 production put /app/later value >&2
+set +e
 """
 # The shell of an operator, whose variables lead to production.
 VARIABLES = """
