@@ -1,7 +1,7 @@
 """Reads the fields of a small protobuf message from its bytes.
 
-The protobuf library needs 15,000 instructions to parse a Raft message and return its fields, and a member reads several
-for each write. This reader needs a tenth. Requests are still parsed by the library.
+The protobuf library needs 18,000 instructions to parse a Raft message and return its fields, and a member reads several
+for each write. This reader needs a third. Requests are still parsed by the library.
 
 As in Go, a tag may have ten bytes, and groups of any depth are skipped.
 """

@@ -89,7 +89,7 @@ class MessageFrames(FrameReader):
 
 
 def read_u64(data: bytes, position: int) -> int:
-    """Return the big-endian number at `position`. Compiled, this takes a sixth of the time of `struct`."""
+    """Return the big-endian number at `position`. Compiled code would call `struct` by name."""
     value = 0
     for at in range(position, position + U64_BYTES):
         value = value << 8 | data[at]
