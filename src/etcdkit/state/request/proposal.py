@@ -5,7 +5,7 @@ request id in field 100. The request's bytes are copied into it, so the caller g
 
 3.4 and 3.5 members also write a v2 `Request` without an InternalRaftRequest around it (member attributes, the cluster
 version, requests of v2 clients). A v2 Request has its method string in field 2, where InternalRaftRequest has an
-embedded v2 Request. No method can be parsed as one, so the decoder tells them apart by trying that.
+embedded v2 Request. A method has only letters, while an embedded request has tags and lengths.
 
 If a request could be parsed when it was proposed, its entry must always be readable: an entry that cannot be decoded
 stops the member at every start. So if the protobuf library refuses its unknown fields, it is parsed without them.
@@ -195,10 +195,7 @@ def _decode(data: bytes) -> Proposal:
 
 
 def _parse_v2(data: bytes, second_field: bytes) -> etcdserver_pb2.Request:
-    try:
-        return etcdserver_pb2.Request.FromString(second_field)
-    except DecodeError:
-        return etcdserver_pb2.Request.FromString(data)
+    return etcdserver_pb2.Request.FromString(data if second_field.isalpha() else second_field)
 
 
 def _read_header(header: bytes, proposal: Proposal) -> None:

@@ -138,3 +138,13 @@ def test_a_v2_request_inside_of_an_internal_one_is_read_too() -> None:
 def test_what_is_no_request_stops_the_member(data: bytes) -> None:
     with pytest.raises(InvariantError, match=f"entry of {len(data)} bytes"):
         decode_entry_data(data)
+
+
+@pytest.mark.parametrize("method", [b"PUT", b"POST", b"DELETE", b"QGET", b"SYNC"])
+def test_each_v2_method_is_read_bare_and_embedded(method: bytes) -> None:
+    """The letters of POST are also a valid message."""
+    request = etcdserver_pb2.Request(ID=77, Method=method, Path=b"/1/queue", Val=b"job")
+    for message in (request, raft_internal_pb2.InternalRaftRequest(v2=request)):
+        found = decode_entry_data(message.SerializeToString())
+
+        assert (found.request_id, found.request) == (77, request)
