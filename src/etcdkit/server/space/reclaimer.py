@@ -100,7 +100,9 @@ class Reclaimer:
             if self._would_gain(LAST_GAIN_SHARE_MIN if is_history_spent else GAIN_SHARE_MIN):
                 await self.defragment()
             elif is_history_spent:
-                return False
+                # Another member's compaction may have arrived during the wait, and has not freed its part yet.
+                if not self._compactions.is_running:
+                    return False
             else:
                 left = removable // 2 if compactions < HALVINGS else 0
                 await self._compact(self._store.current_revision - self._count_kept() - left)
