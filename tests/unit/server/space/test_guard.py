@@ -126,6 +126,24 @@ def test_the_hash_of_a_comparison_gives_way_to_the_guard(tmp_path, monkeypatch):
     run(scenario())
 
 
+def test_a_compaction_that_arrives_while_the_guard_waits_is_awaited_too(tmp_path, monkeypatch):
+    async def scenario():
+        async with guarded_server(tmp_path) as (server, _):
+            await put(server, b"a", 1_900, 3 * KEPT_REVISIONS)
+            wait_finished = server.upkeep.compactions.wait_finished
+
+            async def wait_then_compact():
+                monkeypatch.setattr(server.upkeep.compactions, "wait_finished", wait_finished)
+                revision = server.store.current_revision - KEPT_REVISIONS
+                await server.service.call(kinds.COMPACTION, CompactionRequest(revision=revision))
+
+            monkeypatch.setattr(server.upkeep.compactions, "wait_finished", wait_then_compact)
+
+            assert await server.upkeep.space.reclaimer.make_room(lambda: QUOTA_BYTES // 2)
+
+    run(scenario())
+
+
 def test_far_below_the_quota_nothing_is_removed(tmp_path):
     async def scenario():
         async with guarded_server(tmp_path) as (server, _):
