@@ -13,6 +13,7 @@ etcd accepts too, mean the same.
 
 import dataclasses
 import os
+from annotationlib import type_repr
 from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any, Final
@@ -27,7 +28,7 @@ PEER_URL_DEFAULT: Final = "http://localhost:2380"
 CLIENT_URL_DEFAULT: Final = "http://localhost:2379"
 INITIAL_CLUSTER_DEFAULT: Final = f"{NAME_DEFAULT}={PEER_URL_DEFAULT}"
 
-_STRICT_TYPES: Final[dict[object, tuple[type, ...]]] = {"int": (int,), "bool": (bool,), "int | None": (int, type(None))}
+_STRICT_TYPES: Final = (int, bool, int | None)
 
 BACKEND_BATCH_LIMIT_DEFAULT: Final = 10_000
 # gRPC's own defaults, for settings that etcd does not set.
@@ -227,8 +228,9 @@ class Config(ServerSettings):
         """Compiled code would refuse a value such as 1e4 or None much later, and without the setting's name."""
         for field in fields(Config):
             value = getattr(self, field.name)
-            if field.type in _STRICT_TYPES and not isinstance(value, _STRICT_TYPES[field.type]):
-                raise TypeError(f"{field.name} must be {field.type}, not {value!r}")
+            for kind in _STRICT_TYPES:
+                if field.type == kind and not isinstance(value, kind):
+                    raise TypeError(f"{field.name} must be {type_repr(kind)}, not {value!r}")
 
     @property
     def may_drop_v2_content(self) -> bool:
