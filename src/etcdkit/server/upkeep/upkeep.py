@@ -198,7 +198,7 @@ class Upkeep:
             self._looked_index, self._idle_look_at = self._raft.applied_index, now + IDLE_LOOK_SECONDS
             self.space.tick(now)
             self.scrub.tick(now)
-            self.comparison.tick(now)
+        self.comparison.tick(now)
         if self._auto_compaction is not None:
             self._auto_compaction.tick(now, self._store.current_revision)
 
