@@ -62,6 +62,18 @@ def test_without_the_delay_a_rule_fails(monkeypatch):
     assert "while a replaced leader may renew" in find_fault(scenario)
 
 
+def test_a_new_leader_with_a_shorter_timeout_does_not_end_the_wait_of_a_follower():
+    def scenario(run):
+        old, new, follower = replace_leader(run)
+        new.server.revocations._election_timeout_seconds = ELECTION_SECONDS / 4
+
+        run.ask(follower, LeaseRevoke(1))
+
+        assert not renew_at(run, old)
+
+    assert find_fault(scenario) == ""
+
+
 def test_only_the_response_waits():
     def scenario(run):
         _, new, _ = replace_leader(run)

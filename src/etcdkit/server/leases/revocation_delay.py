@@ -14,7 +14,8 @@ The wait ends earlier if the leader of the previous term is known to have left t
   * The new leader knows that once the previous one has acknowledged an entry. The previous one knows it of itself.
   * The leaders before that one may still renew, so the wait that began in the previous term goes on.
   * A member that has missed a term does not know its leader, and concludes nothing.
-  * Followers hear nothing from the previous leader. They ask the new one, whose answer holds for every member.
+  * Followers hear nothing from the previous leader. They ask the new one. Its answer holds for each member with the
+    same election timeout: the leader may only have waited for its own, which can be shorter.
 
 The first leader of a cluster has replaced nobody. In any later term, a member that starts waits, too, unless its leader
 ends the wait: neither its files nor Raft's messages say how long ago the election was.
@@ -108,13 +109,13 @@ class RevocationDelay:
         return [call_id for _, call_id, _ in held]
 
     def describe_settled_term(self) -> str:
-        """Return the answer to a follower: the cluster, and a term before which no leader renews a lease; or term 0."""
+        """Return the answer to a follower. It has a term before which no leader renews a lease, or else term 0."""
         now = self._clock()
         self._note_term(now)
         return self._describe(self._term if self._old_leaders_end_at <= now else 0)
 
     def _describe(self, term: int) -> str:
-        return f"{format_id(self._membership.cluster_id)} {term}"
+        return f"{format_id(self._membership.cluster_id)} {term} {self._election_timeout_seconds}"
 
     def _note_term(self, now: float) -> None:
         raft = self._raft
