@@ -27,6 +27,14 @@ def run(seed):
     return trace
 
 
+def find_fault(seed):
+    try:
+        run(seed)
+    except (InvariantError, StartError) as error:
+        return str(error)
+    return ""
+
+
 def take_root_as_a_sign_of_use(self):
     return is_due(self) and self._records.find_user(b"root") is None
 
@@ -68,12 +76,8 @@ def test_a_planted_bug_is_found(monkeypatch, name, bug, fault):
     if bug is never_take_over:  # found sooner if no fault changes the leader
         monkeypatch.setattr("sim.runs.initial_root.CHAOS_SECONDS", 0.0)
 
-    def search():
-        for seed in range(0, 2 * SEEDS_MAX, 2):
-            run(seed)
-
-    with pytest.raises((InvariantError, StartError), match=fault):
-        search()
+    # A bug can also do another harm, in an earlier seed.
+    assert any(fault in find_fault(seed) for seed in range(0, 2 * SEEDS_MAX, 2))
 
 
 def test_an_ordinary_seed_has_the_run(monkeypatch):
