@@ -81,9 +81,9 @@ async def _wait_for_founders(host: StartHost[object], planned: NewCluster) -> No
             for member, peer in zip(others, peers, strict=True)
             if is_waiting_founder(peer) or peer.state == PeerState.RESTORED
         ]
-        # Founders may have drawn their ID just now, after this member's answer.
-        has_drawn = any(peer.cluster_id == planned.draw_id(peer.cluster_id) for peer in peers)
-        is_founding = is_founding or bool(founders) or has_drawn
+        # Founders may have started just now, after this member's answer, and before it could ask them.
+        has_founded = any(planned.may_have_id(peer.cluster_id) for peer in peers)
+        is_founding = is_founding or bool(founders) or has_founded
         running = [peer.url for peer in peers if peer.members]
         if not is_founding or any(await asyncio.gather(*(has_cluster_version(url, host.ask) for url in running))):
             return

@@ -2,14 +2,16 @@
 
 import asyncio
 import json
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.start.join import JoinRefused, join
+from etcdkit.embed.start.join import JoinRefused, _wait_for_founders, join
+from etcdkit.embed.start.waiter import MustWait
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster
-from etcdkit.server.bootstrap.new_cluster import plan_members
+from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_members
 from etcdkit.transport.http1.fetch import fetch
 from tests.unit.server.web import Page, serving_pages
 
@@ -106,3 +108,24 @@ def test_a_cluster_of_another_version(cluster: str, behave_as: str, joined: str 
         return
     with pytest.raises(JoinRefused, match=r"^incompatible with current running cluster$"):
         asyncio.run(run())
+
+
+def test_it_waits_for_founders_that_have_just_taken_the_id_of_the_flags() -> None:
+    """They have had its answer before it could see them wait."""
+
+    async def run() -> None:
+        pages = {"/version": Page('{"etcdserver":"3.5.1","etcdcluster":"not_decided"}')}
+        async with serving_pages(pages) as web:
+            members = plan_members({"peer": (web.url,), "own": (OWN_URL,)}, "t")
+            own = next(member for member in members if member.name == "own")
+            planned = NewCluster(member_id=own.id, cluster_id=0xABC, members=members)
+            pages["/members"] = Page(json.dumps([record(5, web.url)]), headers={"X-Etcd-Cluster-ID": "abc"})
+            once = SimpleNamespace(repeat=lambda attempt, *_, **__: attempt())
+            host = SimpleNamespace(ask=fetch, has_log=lambda: False, waiter=once)
+
+            with pytest.raises(MustWait, match="it has no leader yet"):
+                await _wait_for_founders(host, planned)
+            pages["/version"] = VERSION
+            await _wait_for_founders(host, planned)
+
+    asyncio.run(run())
