@@ -1,6 +1,7 @@
 """What a web page in Chromium can do with a member on the same machine, and which ports turn pages away."""
 
 import json
+import subprocess
 import threading
 from contextlib import closing
 from functools import partial
@@ -10,12 +11,13 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from etcdkit import Client
-from tests.support.browser import Browser
+from tests.support.browser import FLAGS, Browser
 from tests.support.compat.proxies import running_proxy
 from tests.support.harness import free_port, read_page, start_etcd
-from tests.support.machine import find_program, need
+from tests.support.hosts.hosts import Hosts
+from tests.support.machine import find_program, need, need_namespaces
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.slow(order=5)
 
@@ -96,6 +98,34 @@ def test_a_page_under_a_foreign_name_needs_the_whitelist(tmp_path, browser, is_l
         assert attempt(browser, member, f"{url}/health", url) == (EVERYTHING if is_listed else [])
 
 
+def test_a_member_on_all_addresses_tells_a_browser_from_a_program(tmp_path):
+    """The member listens as in the image. The v2 proxy in front of it lists the name that the member does not know."""
+    need_namespaces()
+    chromium, curl = (need(name, partial(find_program, name)) for name in ("chromium", "curl"))
+    etcd = ours_binary("etcd")
+    flags = ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://192.168.10.1:2379"]
+    proxy_flags = ["--proxy=on", "--listen-client-urls=http://0.0.0.0:8080", f"--data-dir={tmp_path / 'proxy'}"]
+    proxy_flags += ["--initial-cluster=default=http://127.0.0.1:2380", "--host-whitelist=rebound.example"]
+
+    def run(*command):
+        return subprocess.run([*inside, *command], capture_output=True, text=True, timeout=PATIENCE_SECONDS).stdout
+
+    def browse(port):
+        url = f"http://rebound.example:{port}/v2/keys/key"
+        own_flags = [flag for flag in FLAGS if "debugging" not in flag]
+        return run(chromium, *own_flags, "--no-sandbox", f"--user-data-dir={tmp_path / 'chromium'}", "--dump-dom", url)
+
+    with closing(Hosts({"host": ["192.168.10.1"]})) as hosts:
+        inside = hosts.on("host")
+        by_name = [curl, "--noproxy", "*", "-HHost: etcd.default.svc", "http://127.0.0.1:2379/v2/keys/key"]
+        with start_etcd(tmp_path, binary=etcd, peer_port=2380, flags=flags, launcher=inside, wait=False):
+            wait_until(lambda: "secret" in run(*by_name, "-XPUT", "-dvalue=secret"), "the member")
+            assert "secret" in run(*by_name)
+            assert "is not known under the host name" in browse(2379)
+            with running_proxy(inside[0], [*inside[1:], etcd, *proxy_flags], tmp_path / "v2.log", ready="started list"):
+                assert "secret" in browse(8080)
+
+
 def ask(url, path, headers):
     with closing(HTTPConnection(url.removeprefix("http://"), timeout=PATIENCE_SECONDS)) as connection:
         connection.request("GET", path, headers=headers)
@@ -119,4 +149,7 @@ def test_the_peer_port_and_the_proxies_refuse_pages(tmp_path):
             for url in (v2, member.client_url):
                 assert ask(url, "/v2/keys/", {"Host": "evil.example"}) == 421
             assert ask(peer, "/raft/probing", {"Host": "any.example"}) == 200
+            for host, browser_status in (("evil.example", 403), ("localhost", 200)):
+                assert ask(peer, "/members", {"Host": host}) == 200
+                assert ask(peer, "/members", {"Host": host, "Accept-Language": ""}) == browser_status
             assert ask(peer, "/raft/stream/message/1", {"User-Agent": "Mozilla/5.0"}) == 403

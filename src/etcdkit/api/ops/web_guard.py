@@ -3,10 +3,11 @@
     Origin   names the page. It must be in --cors, or be this very server                                   403
     Host     shows DNS rebinding (CVE-2018-5702): a page's own name leads here, so that it needs no Origin  421
 
-With TLS, the certificate has shown that the Host is ours. Without TLS, a Host is checked against --host-whitelist; if
-that is empty, only a port on loopback checks it, because the names of other ports are not all known. Probes and metrics
-are then left out: a sidecar forwards them under any name. So are /version, with which many clients begin, and a POST,
-PUT or DELETE without an Origin: a browser sends one with those methods, so no page has made the request.
+With TLS, the certificate has shown that the Host is ours. Without TLS, a Host is checked against --host-whitelist. If
+that is empty, a port on loopback checks the Host of all clients. The names of other ports are not all known, so those
+check only the Host of browsers. Probes and metrics are then left out: a sidecar forwards them under any name. So are
+/version, with which many clients begin, and a POST, PUT or DELETE without an Origin: a browser sends one with those
+methods, so no page has made the request.
 
 Upstream lets all pages send requests, and only decides which of them may read the responses.
 """
@@ -69,7 +70,7 @@ class WebGuard:
         if not is_secure:
             address, port = scope.get("server") or ("", None)  # a unix socket has no port
             is_local = port is not None and is_loopback(address) and not _is_harmless(scope, origin)
-            if not self.allows_host(host, is_local=is_local):
+            if not self.allows_host(host, is_local=is_local) or (not origin and self._is_foreign_page(scope, host)):
                 self._log_refusal(host_name(host)[:NAME_CHARACTERS_MAX])
                 return error_response(REBINDING_TEXT % json.dumps(host_name(host)), 421)
         if origin and not (self._is_listed(origin) or self._is_own(origin.lower(), host.lower(), is_secure=is_secure)):
@@ -82,6 +83,12 @@ class WebGuard:
             return ANY in self._whitelist or host_name(host) in self._whitelist
         # Every browser sends a Host; HTTP/1.0 clients need not.
         return not (is_local and self._has_loopback_port and host) or is_safe_host(host, self._own_names)
+
+    def _is_foreign_page(self, scope: Scope, host: str) -> bool:
+        """Return whether a request without an Origin can be that of a foreign page, whose origin is then the Host."""
+        if self._whitelist or not _may_be_rebound(scope, host, self._own_names):
+            return False
+        return not self._is_listed(f"http://{host}")
 
     def _log_refusal(self, name: str) -> None:
         """Many clients do not show the body of a response, so the log has the advice, too."""
@@ -114,6 +121,26 @@ class WebGuard:
         ]
 
 
+def is_browser_without_tls(headers: Mapping[bytes, bytes]) -> bool:
+    """Return whether the headers are those of a browser that has opened an `http` URL. Their names are in lower case.
+
+    A page can change Accept-Language, but cannot remove it. User-Agent alone is not enough, because Firefox lets a page
+    replace it; it shows a browser that has no language. "Mozilla" would also match PowerShell.
+
+    No page can set Sec-Fetch-Mode, and a browser sends it only to `https` URLs and to localhost. So it comes through a
+    proxy that has ended the TLS, or from the `fetch` of Node.js, which sends Accept-Language, too.
+    """
+    is_browser = b"accept-language" in headers or b"Gecko" in headers.get(b"user-agent", b"")
+    return is_browser and b"sec-fetch-mode" not in headers
+
+
+def _may_be_rebound(scope: Scope, host: str, own_names: frozenset[str]) -> bool:
+    """Return whether a browser asks for something worth protecting, under a name that an attacker may control."""
+    if is_safe_host(host, own_names):
+        return False
+    return is_browser_without_tls(dict(scope["headers"])) and not _is_harmless(scope, "")
+
+
 def _is_harmless(scope: Scope, origin: str) -> bool:
     """Return whether no page can have sent the request, or its response has nothing to protect."""
     method, path = scope.get("method"), scope["path"]  # a WebSocket has no method
@@ -133,11 +160,13 @@ def _normalize(origin: str) -> str:
 
 
 class NoWebPages:
-    """An ASGI application in front of a port for which no page is written: it refuses every Origin."""
+    """An ASGI application in front of a port for which no page is written: it refuses every Origin, and rebinding."""
 
     def __init__(self, inner: ASGIApp) -> None:
         self.inner = inner
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        app = error_response(NO_PAGES_TEXT, 403) if "origin" in read_guarded_headers(scope) else self.inner
+        headers = read_guarded_headers(scope)
+        is_page = "origin" in headers or _may_be_rebound(scope, headers.get("host", ""), frozenset())
+        app = error_response(NO_PAGES_TEXT, 403) if is_page else self.inner
         await app(scope, receive, send)

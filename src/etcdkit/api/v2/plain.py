@@ -1,6 +1,6 @@
 """A fast path for plain requests to /v2/keys: without the ASGI application, but with the same handler.
 
-Some requests are left to the application: with authentication on, with an Origin header, and streams and large lists,
+Some requests are left to the application: with authentication on, those of browsers, and streams and large lists,
 since only a task can wait for a slow client; and all of them while clients have limits or reads are audited.
 """
 
@@ -11,6 +11,7 @@ from urllib.parse import unquote_to_bytes
 
 from etcdkit.api.ops.host_name import is_loopback
 from etcdkit.api.ops.middleware import HttpMiddleware
+from etcdkit.api.ops.web_guard import is_browser_without_tls
 from etcdkit.api.traffic.load import LARGE_BYTES
 from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.v2.exchange import HttpResponse
@@ -59,7 +60,7 @@ class PlainKeys:
         path, headers = request.path, request.headers
         if not path.startswith(PREFIX) or path[len(PREFIX) : len(PREFIX) + 1] not in ("", "/"):
             return False
-        if self._is_off or self._keys.needs_check or b"origin" in headers:
+        if self._is_off or self._keys.needs_check or b"origin" in headers or is_browser_without_tls(headers):
             return False
         if request.query and b"stream" in unquote_to_bytes(request.query):
             return False

@@ -183,7 +183,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("tls-min-version", "string", "TLS1.2", SECURITY, WORKS, "Lowest version of TLS: TLS1.2 or TLS1.3."),
     ServerFlag("tls-max-version", "string", "", SECURITY, WORKS, "Highest version of TLS; empty: the highest known."),
     ServerFlag("cors", "urls-or-star", "", SECURITY, WORKS, "Origins of the web pages that may send requests, such as https://app.example:443 (*: all).", note="See [web pages](../deploy/security.md#web-pages)."),
-    ServerFlag("host-whitelist", "strings", "", SECURITY, WORKS, "Allowed Host headers for HTTP requests without TLS (*: any; empty: any, but on loopback only the member's own names)."),
+    ServerFlag("host-whitelist", "strings", "", SECURITY, WORKS, "Allowed Host headers for HTTP requests without TLS (*: any; empty: any, but for browsers and on loopback only the member's own names)."),
     # --- Auth
     ServerFlag("auth-token", "string", "simple", AUTH, WORKS, "Kind of token that users get, with its options: simple or jwt.", note="jwt: sign-method (EdDSA; or RS, PS, ES or HS with 256, 384 or 512), pub-key, priv-key, ttl."),
     ServerFlag("bcrypt-cost", "uint", "10", AUTH, WORKS, "Cost of the hashes of passwords, 4 to 31 (others: 10)."),

@@ -46,8 +46,9 @@ HOP_FIELDS: Final = frozenset(
     }
 )
 FORWARDED_FOR: Final = b"x-forwarded-for"
-# The proxy has accepted the Origin. A member would judge it again, by its own --cors.
-NOT_FORWARDED: Final = HOP_FIELDS | {FORWARDED_FOR, b"content-length", b"origin"}
+# The proxy has accepted the browser's request. A member would judge it again, by its own --cors and its own names.
+BROWSER_FIELDS: Final = frozenset({b"origin", b"accept-language", b"user-agent"})
+NOT_FORWARDED: Final = HOP_FIELDS | BROWSER_FIELDS | {FORWARDED_FOR, b"content-length"}
 # Response fields that this proxy sets itself. Browsers refuse duplicate CORS headers.
 OWN_FIELDS: Final = HOP_FIELDS | {
     b"date",

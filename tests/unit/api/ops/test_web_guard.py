@@ -15,11 +15,39 @@ LOG = logging.getLogger(__name__)
 NAMED = {"advertise_client_urls": ("http://Etcd.example:2379",)}
 EVERYWHERE = {"listen_client_urls": ("http://0.0.0.0:2379",)}
 TWO_PORTS = {"listen_client_urls": ("http://127.0.0.1:2379", "http://192.0.2.1:2379")}
+FIREFOX = {
+    "user-agent": "Mozilla/5.0 (X11; Linux x86_64; rv:153.0) Gecko/20100101 Firefox/153.0",
+    "accept-language": "en-US,en;q=0.9",
+}
+BROWSERS = {
+    "Firefox": FIREFOX,
+    "a page in Firefox that hides": {"user-agent": "curl/8", "accept-language": ""},
+    "a page in Firefox that imitates Node.js": {"user-agent": "node", "accept-language": "*"},
+    "no language": {"user-agent": "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140"},
+}
+PROGRAMS = {
+    "no headers": {},
+    "curl": {"user-agent": "curl/8.14.1", "accept": "*/*"},
+    "requests": {"user-agent": "python-requests/2.32", "accept-encoding": "gzip, deflate", "connection": "keep-alive"},
+    "Node.js": {"user-agent": "node", "accept-language": "*", "sec-fetch-mode": "cors"},
+    "PowerShell": {"user-agent": "Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1"},
+    "a proxy that ends the TLS of a browser": FIREFOX | {"sec-fetch-mode": "navigate"},
+}
+# The ports that do not check the Host of every client.
+OPEN_PORTS = [
+    EVERYWHERE,
+    {**EVERYWHERE, **NAMED, "server": ("192.0.2.1", 2379)},
+    {**TWO_PORTS, "server": ("192.0.2.1", 2379)},
+    {"server": ("/run/etcd.sock", None)},
+]
 
 
-def judge(host, origin="", *, scheme="http", method="GET", path="/v2/keys", server=("127.0.0.1", 2379), **settings):
-    headers = Headers({"host": host, "origin": origin})
-    scope = {"scheme": scheme, "path": path, "server": server} | ({} if scheme.startswith("ws") else {"method": method})
+def judge(
+    host, origin="", *, scheme="http", method="GET", path="/v2/keys", server=("127.0.0.1", 2379), sent=None, **settings
+):
+    headers = Headers({"host": host, "origin": origin} | (sent or {}))
+    scope = {"scheme": scheme, "path": path, "server": server, "headers": headers.raw}
+    scope |= {} if scheme.startswith("ws") else {"method": method}
     refusal = build_web_guard(Config(**settings), LOG).find_refusal(scope, headers)
     if refusal is None:
         return 200
@@ -101,6 +129,35 @@ def test_local_names_are_known_unless_there_is_a_whitelist(host, request_kind):
 )
 def test_any_name_will_do_for_a_request_that_no_page_can_use(origin, settings, status):
     assert judge("any.example", origin, **settings) == status
+
+
+@pytest.mark.parametrize("port", OPEN_PORTS)
+@pytest.mark.parametrize("browser", BROWSERS)
+def test_every_port_refuses_a_browser_under_a_foreign_host(port, browser):
+    for request in ({}, {"method": "HEAD"}, {"path": "/debug/vars"}, {"cors": ("http://app.example:80",)}):
+        assert judge("evil.example:2379", sent=BROWSERS[browser], **port, **request) == 421
+
+
+@pytest.mark.parametrize("port", OPEN_PORTS)
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_a_program_reaches_a_port_beyond_loopback_by_any_name(port, program):
+    assert judge("etcd.default.svc.cluster.local:2379", sent=PROGRAMS[program], **port) == 200
+
+
+@pytest.mark.parametrize(
+    ("host", "settings"),
+    [
+        *((host, NAMED) for host in ("localhost:2379", "192.0.2.1:2379", "etcd.example:2379")),
+        *(("front:2379", {"path": path}) for path in ("/health", "/metrics", "/version")),
+        ("front:2379", {"scheme": "https"}),
+        ("front:2379", {"host_whitelist": ("front",)}),
+        ("front:2379", {"host_whitelist": ("*",)}),
+        ("front", {"cors": ("http://front:80",)}),
+        ("front:2379", {"origin": "http://app.example", "cors": ("http://app.example:80",)}),
+    ],
+)
+def test_a_browser_is_served_under_a_known_or_listed_name(host, settings):
+    assert judge(host, sent=FIREFOX, **EVERYWHERE, **settings) == 200
 
 
 def test_each_refused_name_is_logged_once_within_a_bound():

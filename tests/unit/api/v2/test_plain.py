@@ -204,6 +204,16 @@ def test_unknown_hosts_get_nothing_without_tls(tmp_path: Path) -> None:
     run(scenario())
 
 
+def test_a_browser_is_left_to_the_guard(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected(tmp_path) as (_, client):
+            await client.ask("PUT", "/v2/keys/a", b"value=1")
+            await client.ask("GET", "/v2/keys/a")
+            assert not client.begin("GET", "/v2/keys/a", fields="Accept-Language:\r\n")
+
+    run(scenario())
+
+
 def test_a_bug_in_a_response_is_answered(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with running_server(tmp_path) as (server, _):
